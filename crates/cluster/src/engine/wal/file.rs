@@ -17,6 +17,9 @@ const SIZE: u64 = 4 << 20;
 pub(super) const FULL: u64 = SIZE / 16 * 15;
 /// Zeros that are synced at once, few enough that the log's own syncs do not wait for them.
 const PIECE: usize = 256 << 10;
+/// Zeros that are written at once. Linux caches a file in pieces as large as the writes that made it, and walks a whole
+/// piece for each record that is later synced into it.
+const PAGE: usize = 4 << 10;
 /// What a disk writes as one: a loss of power leaves each as it was or as it was to be.
 const SECTOR: usize = 512;
 /// What a file is called until it is the log's.
@@ -75,10 +78,11 @@ fn clear(file: &File, from: u64) -> io::Result<()> {
 }
 
 fn write_zeros(file: &File, mut at: u64, end: u64) -> io::Result<()> {
-    let zeros = vec![0; PIECE];
     while at < end {
         let piece = usize::try_from(end - at).unwrap_or(PIECE).min(PIECE);
-        file.write_all_at(&zeros[..piece], at)?;
+        for from in (0..piece).step_by(PAGE) {
+            file.write_all_at(&[0; PAGE][..PAGE.min(piece - from)], at + from as u64)?;
+        }
         file.sync_data()?;
         at += piece as u64;
     }
