@@ -12,6 +12,7 @@ mod admin;
 mod apply;
 mod authority;
 mod code;
+mod commands;
 mod conditions;
 mod consent;
 mod crash;

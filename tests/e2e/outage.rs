@@ -187,3 +187,28 @@ async fn a_first_start_waits_for_a_database_that_comes_later() -> Result<()> {
     ensure!(log.contains("a first start needs its database, and waits for it"), "{log}");
     Ok(())
 }
+
+#[tokio::test]
+async fn a_code_that_cannot_be_judged_now_is_good_later() -> Result<()> {
+    let Some(house) = House::open().await? else { return Ok(()) };
+    let realm = house.keyraft.realm("later", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let code = shop.code(&mut Agent::new(&house.keyraft), &alice).await?;
+    // No copy of her is current after this.
+    let password = json!({ "type": "password", "value": "another long walk" });
+    let path = realm.path(&format!("/users/{}/reset-password", alice.id));
+    house.keyraft.admin(Method::PUT, &path, Some(password)).await?;
+
+    house.proxy.set(Weather::Broken);
+    let mut answer = shop.redeem(&code).await?;
+    assert_eq!(answer.status, 503, "{}", answer.body);
+    house.proxy.set(Weather::Clear);
+    let began = Instant::now();
+    while answer.status == 503 && began.elapsed() < Duration::from_secs(20) {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        answer = shop.redeem(&code).await?;
+    }
+
+    assert_eq!(answer.status, 200, "{}", answer.body);
+    Ok(())
+}

@@ -8,7 +8,7 @@ use tokio::runtime::Handle;
 use crate::{
     Error, View,
     backing::Backing,
-    command::{Command, Outcome},
+    command::{Command, Outcome, SessionStep, SignIn},
     engine::Engine,
     handle,
     members::Members,
@@ -263,7 +263,11 @@ fn check(command: &Command) -> Result<(), Error> {
     if size.map_or(true, |size| size > COMMAND_BYTES_MAX) {
         return Err(Error::Invalid("the command is too large"));
     }
-    let Command::StartSession(start) = command else { return Ok(()) };
+    let (Command::StartSession(start)
+    | Command::SignIn(SignIn { session: SessionStep::Start(start, _), .. })) = command
+    else {
+        return Ok(());
+    };
     match handle::slot_of_sid(&start.sid) {
         Some(slot) if slot == handle::slot_of_user(&start.realm, &start.user) => Ok(()),
         Some(_) => Err(Error::Invalid("the session handle is not of its user's slot")),

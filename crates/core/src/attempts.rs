@@ -31,6 +31,36 @@ enum Whose {
     Somebodys { realm: RealmId, user: UserId, attempt: u64, policy: AttemptPolicy },
 }
 
+/// An attempt that was right and is still reserved; the default is none.
+///
+/// The command that starts the session settles it ([`Sessions::sign_in`]). A request that does not come so far settles it
+/// before it answers, and before it makes another attempt, which might have to wait for this one.
+#[derive(Debug, Default)]
+#[must_use = "an attempt that is not settled counts as failed"]
+pub struct RightAttempt(pub(crate) Option<Reservation>);
+
+impl RightAttempt {
+    /// Settles it, unless that was done. Earlier failures stay: a password alone must not wipe out wrong one-time codes.
+    ///
+    /// # Errors
+    /// As [`settle`].
+    pub async fn settle(&mut self, sessions: &Sessions) -> Result<(), Error> {
+        let Some(reserved) = self.0.take() else { return Ok(()) };
+        // Boxed: every page comes by here, and few have anything to settle.
+        Box::pin(settle(sessions, Some(reserved), AttemptOutcome::Success { clears: false }, ""))
+            .await
+            .map(drop)
+    }
+
+    /// What the log knows it by.
+    pub(crate) fn number(&self) -> Option<u64> {
+        match self.0.as_ref()?.0 {
+            Whose::Somebodys { attempt, .. } => Some(attempt),
+            Whose::Nobodys => None,
+        }
+    }
+}
+
 /// Whether a secret may be looked at.
 #[derive(Debug)]
 pub enum Admission {

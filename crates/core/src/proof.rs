@@ -14,7 +14,7 @@ use keyraft_model::{Credential, DurationMs, Event, User, UserId};
 
 use crate::{
     Core, Error, RealmView, UserRecord,
-    attempts::{self, Admission},
+    attempts::{self, Admission, RightAttempt},
     policies::password::PasswordPolicy,
 };
 
@@ -22,10 +22,10 @@ use crate::{
 pub const MAX_PASSWORD: usize = 1024;
 
 /// How a proof ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub enum Proof {
-    /// It is right.
-    Right,
+    /// It is right; the attempt is the caller's to settle.
+    Right(RightAttempt),
     /// It is wrong, or there is nothing to compare it with.
     Wrong,
     /// The user is locked out; nothing was compared.
@@ -56,25 +56,29 @@ impl Core {
                 return Ok(Proof::Locked);
             }
         };
-        let stored = match id {
-            Some(id) => self.credentials(&realm.realm.id, id).await?,
-            None => Vec::new(),
-        };
-        let stored = stored.iter().find(|credential| credential.kind == "password" && is_possible);
-        let proof = match user.zip(stored) {
-            Some((user, credential)) => self.compare(realm, &user.user, credential, password, ip).await,
-            None => self.compare_decoy(realm, name, password, ip).await,
-        };
+        // Whatever fails from here on gives the attempt back: a database that is away locks nobody out.
+        let proof = async {
+            let stored = match id {
+                Some(id) => self.credentials(&realm.realm.id, id).await?,
+                None => Vec::new(),
+            };
+            let stored = stored.iter().find(|credential| credential.kind == "password" && is_possible);
+            match user.zip(stored) {
+                Some((user, credential)) => self.compare(realm, &user.user, credential, password, ip).await,
+                None => self.compare_decoy(realm, name, password, ip).await.map(|()| false),
+            }
+        }
+        .await;
         let outcome = match &proof {
-            Ok(Proof::Right) => AttemptOutcome::Success { clears: false },
-            Ok(_) => AttemptOutcome::Failure { secondary: false },
+            Ok(true) => return Ok(Proof::Right(RightAttempt(reservation))),
+            Ok(false) => AttemptOutcome::Failure { secondary: false },
             Err(_) => AttemptOutcome::Released,
         };
         let lockout = attempts::settle(&self.sessions, reservation, outcome, ip).await?;
         if let Some(id) = id {
             self.act_on(realm, id, lockout, ip).await?;
         }
-        proof
+        proof.map(|_| Proof::Wrong)
     }
 
     /// Checks a one-time code against each of the user's `otp` credentials (or the one chosen), each step
@@ -96,26 +100,13 @@ impl Core {
         };
         let proof = self.take_code(realm, user, chosen, code).await;
         let outcome = match &proof {
-            Ok(true) => AttemptOutcome::Success { clears: false },
+            Ok(true) => return Ok(Proof::Right(RightAttempt(reservation))),
             Ok(false) => AttemptOutcome::Failure { secondary: true },
             Err(_) => AttemptOutcome::Released,
         };
         let lockout = attempts::settle(&self.sessions, reservation, outcome, ip).await?;
         self.act_on(realm, &user.user.id, lockout, ip).await?;
-        Ok(if proof? { Proof::Right } else { Proof::Wrong })
-    }
-
-    /// Forgets a user's failures after a whole login, where there are any.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn forget_failures(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
-        if attempts::policy(&realm.realm).is_none()
-            || self.sessions.view().await?.failures(&realm.realm.id, user).is_none()
-        {
-            return Ok(());
-        }
-        attempts::clear(&self.sessions, &realm.realm.id, Some(user)).await
+        proof.map(|_| Proof::Wrong)
     }
 
     async fn compare(
@@ -125,12 +116,12 @@ impl Core {
         credential: &Credential,
         password: Secret,
         ip: &str,
-    ) -> Result<Proof, Error> {
+    ) -> Result<bool, Error> {
         let hash = Hash::from_keycloak(&credential.credential_data, &credential.secret_data)
             .map_err(|error| self.unusable(realm, user, credential, &error))?;
         let again = password.clone();
         if !self.hasher.verify(ip, &hash, password).await.map_err(hashing)? {
-            return Ok(Proof::Wrong);
+            return Ok(false);
         }
         let policy = PasswordPolicy::of(realm.realm.password_policy.as_deref());
         let wanted =
@@ -140,7 +131,7 @@ impl Core {
         {
             self.rehash(realm, user, credential.clone(), again, wanted);
         }
-        Ok(Proof::Right)
+        Ok(true)
     }
 
     /// A credential that cannot be checked refuses the login by name: it must not count as a wrong
@@ -174,13 +165,13 @@ impl Core {
         name: &str,
         password: Secret,
         ip: &str,
-    ) -> Result<Proof, Error> {
+    ) -> Result<(), Error> {
         let kinds = self.hash_kinds(realm).await?;
         let seed = self.keys.derive("decoy", realm.realm.id.as_str());
         let seed = seed.current().keyed_hash(b"seed");
         let decoy = password::decoy(&seed, name, &kinds);
         self.hasher.verify(ip, &decoy, password).await.map_err(hashing)?;
-        Ok(Proof::Wrong)
+        Ok(())
     }
 
     /// The kinds of hash that a realm's users hold, sampled: what a decoy is drawn from.

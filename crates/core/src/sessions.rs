@@ -6,18 +6,23 @@
 use std::sync::Arc;
 
 use keyraft_cluster::{
-    Cluster, View,
+    Cluster, Presented, View,
     backing::Whose,
     command::{
-        AttachClient, Command, EndUser, EndWithNotice, FenceScope, MoveForward, NewNotice, Notice, OnceKey,
-        Outcome, PushRequest, RedeemCode, Redemption, RotateRefresh, Rotation, Settled, StartSession, Touch,
-        Used,
+        AttachClient, Command, EndUser, EndWithNotice, FenceScope, Hash, MoveForward, NewNotice, Notice,
+        OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption, RotateRefresh, Rotation,
+        SessionStep, Settled, SignIn, StartSession, Touch, Used,
     },
     session::{Kind, Limits, UserSession},
 };
 use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
-use crate::{Error, RealmView, limits, pace::Pace};
+use crate::{
+    Error, RealmView,
+    attempts::{self, RightAttempt},
+    limits,
+    pace::Pace,
+};
 
 /// Notices of one entry of the log.
 const NOTICES: usize = 100;
@@ -130,12 +135,49 @@ impl Sessions {
         started(self.write(Command::AttachClient(attach)).await?)
     }
 
-    /// Redeems an authorization code, at most once anywhere (RFC 6749 section 4.1.2).
+    /// Gives a person who has just proven who he is his session. Where it stands, the same command has settled his
+    /// attempt and forgotten his failures; otherwise the attempt is still the caller's to settle.
     ///
     /// # Errors
     /// As [`Sessions::start`].
-    pub async fn redeem(&self, redeem: RedeemCode) -> Result<Redemption, Error> {
-        match self.write(Command::RedeemCode(redeem)).await? {
+    pub async fn sign_in(
+        &self,
+        realm: &RealmView,
+        session: SessionStep,
+        right: &mut RightAttempt,
+    ) -> Result<Started, Error> {
+        let is_counted = attempts::policy(&realm.realm).is_some();
+        let command = Command::SignIn(SignIn { session, attempt: right.number(), is_counted });
+        let started = started(self.write(command).await?)?;
+        if matches!(started, Started::Started { .. }) {
+            *right = RightAttempt::default();
+        }
+        Ok(started)
+    }
+
+    /// What can be told of an authorization code, by its session and SHA-256, without using it up.
+    ///
+    /// # Errors
+    /// As [`Sessions::view_of`].
+    pub async fn presented(&self, sid: &str, hash: &Hash) -> Result<Presented, Error> {
+        Ok(self.cluster.presented(sid, hash).await?)
+    }
+
+    /// Redeems an authorization code, at most once anywhere (RFC 6749 section 4.1.2). With `offline` the client's
+    /// offline session begins in the same command, and is the one that is answered.
+    ///
+    /// # Errors
+    /// As [`Sessions::start`].
+    pub async fn redeem(
+        &self,
+        redeem: RedeemCode,
+        offline: Option<OfflineGrant>,
+    ) -> Result<Redemption, Error> {
+        let command = match offline {
+            Some(grant) => Command::RedeemOffline(redeem, grant),
+            None => Command::RedeemCode(redeem),
+        };
+        match self.write(command).await? {
             Outcome::Redeemed(redemption) => Ok(*redemption),
             other => Err(unexpected(&other)),
         }
@@ -380,25 +422,20 @@ impl Sessions {
     /// As [`Sessions::start`].
     pub async fn start_offline(
         &self,
-        realm: &RealmView,
-        client: &Client,
         sid: &str,
-        scope: &str,
+        client: &ClientUuid,
+        grant: OfflineGrant,
     ) -> Result<Started, Error> {
+        let OfflineGrant { session_limits, client_limits, scope } = grant;
+        let (sid, client) = (sid.to_owned(), client.clone());
         started(
-            self.write(Command::StartOffline {
-                sid: sid.to_owned(),
-                client: client.id.clone(),
-                session_limits: limits::of_session(&realm.realm, Kind::Offline, false),
-                client_limits: limits::of_client_session(&realm.realm, client, Kind::Offline),
-                scope: scope.to_owned(),
-            })
-            .await?,
+            self.write(Command::StartOffline { sid, client, session_limits, client_limits, scope }).await?,
         )
     }
 
     /// Proposes any command; for the files of this room that have commands of their own.
     pub(crate) async fn write(&self, command: Command) -> Result<Outcome, Error> {
+        metrics::counter!("keyraft_session_commands_total").increment(1);
         match self.cluster.write(command).await? {
             Outcome::Full => Err(Error::Busy),
             Outcome::Failed => Err(Error::Internal("a command failed to apply".into())),

@@ -97,7 +97,7 @@ async fn redeem(core: &Core, sid: &str, number: u16) -> Redemption {
         redirect_uri: None,
         verifier: None,
     };
-    core.sessions.redeem(redeem).await.expect("answers")
+    core.sessions.redeem(redeem, None).await.expect("answers")
 }
 
 async fn is_flushed(core: &Core) -> bool {

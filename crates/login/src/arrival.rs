@@ -39,13 +39,9 @@ pub(crate) struct Arrived {
 }
 
 impl Arrived {
-    /// Answers with what a handler took: its own page, else whatever comes next.
-    pub(crate) async fn answer(self, taken: Result<Option<Response>, Error>) -> Response {
-        match taken {
-            Ok(Some(response)) => response,
-            Ok(None) => self.journey.advance().await,
-            Err(error) => view::unavailable(&self.journey.browser, &error),
-        }
+    /// See [`Journey::answer`].
+    pub(crate) async fn answer(&mut self, taken: Result<Option<Response>, Error>) -> Response {
+        self.journey.answer(taken).await
     }
 }
 

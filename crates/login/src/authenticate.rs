@@ -165,7 +165,10 @@ async fn check_password(
     let realm = Arc::clone(&journey.browser.realm);
     let proof = journey.core().check_password(&realm, user.as_deref(), name, password, &ip).await;
     let error = match proof {
-        Ok(Proof::Right) => None,
+        Ok(Proof::Right(attempt)) => {
+            journey.attempt = attempt;
+            None
+        }
         Ok(Proof::Wrong) if user.is_none() => Some("user_not_found"),
         Ok(Proof::Wrong) => Some("invalid_user_credentials"),
         Ok(Proof::Locked) => Some("user_temporarily_disabled"),
@@ -202,7 +205,8 @@ async fn one_time_code(
     let ip = journey.browser.origin.client_ip.to_string();
     let realm = Arc::clone(&journey.browser.realm);
     match journey.core().check_otp(&realm, &user, chosen, code, &ip).await? {
-        Proof::Right => {
+        Proof::Right(attempt) => {
+            journey.attempt = attempt;
             prove(journey, execution, Some(&user), "otp").await?;
             Ok(None)
         }

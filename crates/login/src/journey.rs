@@ -18,7 +18,7 @@ use std::sync::Arc;
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_cluster::session::Kind;
-use keyraft_core::{Core, Error, UserRecord, conditions::NamedRoles};
+use keyraft_core::{Core, Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles};
 use keyraft_crypto::digest;
 use keyraft_model::{Credential, UnixMs, UserId};
 
@@ -54,6 +54,8 @@ pub(crate) struct Journey {
     pub(crate) roles: NamedRoles,
     /// The invitation that the request names, while it is good.
     pub(crate) invited: Option<Invited>,
+    /// The attempt at a secret that was right in this request.
+    pub(crate) attempt: RightAttempt,
     pub(crate) now: UnixMs,
 }
 
@@ -82,6 +84,7 @@ impl Journey {
                 credentials: None,
                 roles,
                 invited,
+                attempt: RightAttempt::default(),
                 now,
             }),
             Err(error) => Err((Box::new(browser), error)),
@@ -169,8 +172,17 @@ impl Journey {
     }
 
     /// What comes next, whatever that is.
-    pub(crate) async fn advance(mut self) -> Response {
-        match self.next().await {
+    pub(crate) async fn advance(&mut self) -> Response {
+        self.answer(Ok(None)).await
+    }
+
+    /// Answers with what a handler took: its own page, else whatever comes next.
+    pub(crate) async fn answer(&mut self, taken: Result<Option<Response>, Error>) -> Response {
+        let answer = match taken.transpose() {
+            Some(answer) => answer,
+            None => self.next().await,
+        };
+        match self.attempt.settle(&self.login.parts().core.sessions).await.and(answer) {
             Ok(response) => response,
             Err(error) => view::unavailable(&self.browser, &error),
         }

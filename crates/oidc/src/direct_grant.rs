@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use keyraft_core::user_profile::{Change, Editor};
-use keyraft_core::{Error, UserRecord, conditions::NamedRoles, proof::Proof, user_profile};
+use keyraft_core::{
+    Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, proof::Proof, user_profile,
+};
 use keyraft_crypto::Secret;
 use keyraft_login::authenticator::{Authenticator, Condition};
 use keyraft_login::conditions::Circumstances;
@@ -18,22 +20,26 @@ use crate::{
 /// A flow that asks more often than this asks in a circle.
 const MAX_STEPS: usize = 16;
 
-/// Finds out who presents these credentials, by the flow of the client or the realm.
+/// Finds out who presents these credentials, by the flow of the client or the realm. The last attempt that was right is
+/// left in `attempt`, whatever comes of it.
 ///
 /// # Errors
 ///
 /// What is missing or wrong; an unknown user and a wrong password are the same in words and time.
-pub(crate) async fn authenticate(request: Redemption<'_>) -> Result<Arc<UserRecord>, GrantError> {
+pub(crate) async fn authenticate(
+    request: Redemption<'_>,
+    attempt: &mut RightAttempt,
+) -> Result<Arc<UserRecord>, GrantError> {
     let realm = &request.asked.realm;
     let roles = request.oidc.core.roles_of_conditions(realm).await?;
-    let mut walk = Walk { request, roles, person: Person::default(), progress: Progress::default() };
+    let mut walk = Walk { request, roles, attempt, person: Person::default(), progress: Progress::default() };
     let flows = Flows::new(&realm.flows, &realm.configs);
     let alias = flow_alias(&request, flows);
     for _ in 0..MAX_STEPS {
         let step =
             flow::next(flows, alias, &walk.progress, &walk).map_err(|refusal| refused(&refusal, alias))?;
         match step {
-            Step::Done => return walk.finish().await,
+            Step::Done => return walk.finish(),
             Step::Ask(execution, authenticator) => {
                 let id = execution.id.clone();
                 let kind = walk.ask(authenticator).await?;
@@ -74,6 +80,7 @@ struct Walk<'a> {
     request: Redemption<'a>,
     /// The roles that conditions of the realm's flows name.
     roles: NamedRoles,
+    attempt: &'a mut RightAttempt,
     person: Person,
     progress: Progress,
 }
@@ -81,6 +88,7 @@ struct Walk<'a> {
 impl Walk<'_> {
     /// Looks at what the request brings for one step; the kind of credential that it was.
     async fn ask(&mut self, authenticator: Authenticator) -> Result<&'static str, GrantError> {
+        self.attempt.settle(&self.request.oidc.core.sessions).await?;
         match authenticator {
             Authenticator::DirectUsername => self.username().await.map(|()| ""),
             Authenticator::DirectPassword => self.password().await.map(|()| "password"),
@@ -113,9 +121,15 @@ impl Walk<'_> {
         let password = Secret::new(params.get("password").unwrap_or_default());
         let user = self.person.user.as_deref();
         match oidc.core.check_password(&asked.realm, user, &self.person.name, password, &asked.ip()).await? {
-            // Only who knows the password learns that the account is disabled.
-            Proof::Right if user.is_some_and(|user| user.user.enabled) => Ok(()),
-            Proof::Right => Err(GrantError::AccountDisabled),
+            Proof::Right(attempt) => {
+                *self.attempt = attempt;
+                // Only who knows the password learns that the account is disabled.
+                if user.is_some_and(|user| user.user.enabled) {
+                    Ok(())
+                } else {
+                    Err(GrantError::AccountDisabled)
+                }
+            }
             Proof::Wrong | Proof::Locked if user.is_some_and(|user| !user.user.enabled) => {
                 Err(GrantError::CredentialsOfDisabled)
             }
@@ -128,12 +142,15 @@ impl Walk<'_> {
         let Some(user) = self.person.user.as_deref() else { return Err(GrantError::Credentials) };
         let code = params.standard("totp").or_else(|| params.standard("otp")).unwrap_or_default();
         match oidc.core.check_otp(&asked.realm, user, None, code, &asked.ip()).await? {
-            Proof::Right => Ok(()),
+            Proof::Right(attempt) => {
+                *self.attempt = attempt;
+                Ok(())
+            }
             Proof::Wrong | Proof::Locked => Err(GrantError::Credentials),
         }
     }
 
-    async fn finish(self) -> Result<Arc<UserRecord>, GrantError> {
+    fn finish(self) -> Result<Arc<UserRecord>, GrantError> {
         let user = self.person.user.ok_or(GrantError::Credentials)?;
         if !user.user.enabled {
             return Err(GrantError::AccountDisabled);
@@ -141,7 +158,6 @@ impl Walk<'_> {
         if is_incomplete(&self.request, &user) {
             return Err(GrantError::AccountIncomplete);
         }
-        self.request.oidc.core.forget_failures(&self.request.asked.realm, &user.user.id).await?;
         Ok(user)
     }
 }

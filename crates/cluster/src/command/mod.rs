@@ -26,8 +26,8 @@ pub use self::{
     },
     rows::{Durability, Load, Loading, MarkPersisted, MoveForward, Used},
     session::{
-        AttachClient, Challenge, FenceScope, LoginTaken, NewClientSession, NewCode, RedeemCode,
-        RotateRefresh, StartSession, Touch,
+        AttachClient, Challenge, FenceScope, LoginTaken, NewClientSession, NewCode, OfflineGrant, RedeemCode,
+        RotateRefresh, SessionStep, SignIn, StartSession, Touch,
     },
 };
 use crate::{
@@ -267,4 +267,9 @@ pub enum Command {
     },
     /// Ends all online sessions of a user, as one fence, and leaves notices for those who want one: of the first 256.
     EndUser(EndUser),
+    /// Ends a login in which a person proved who he is: his session, and with it the end of his count of failures.
+    SignIn(SignIn),
+    /// Redeems a code that grants `offline_access`: [`Command::RedeemCode`] and [`Command::StartOffline`], both or
+    /// neither. The answer has the offline session.
+    RedeemOffline(RedeemCode, OfflineGrant),
 }

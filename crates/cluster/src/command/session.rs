@@ -98,6 +98,37 @@ pub struct LoginTaken {
     pub lifespan: DurationMs,
 }
 
+/// See [`super::Command::SignIn`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SignIn {
+    /// What he gets. Where it is refused, his failures and his attempt stay as they are.
+    pub session: SessionStep,
+    /// The reserved attempt that was right, unless it is settled already.
+    pub attempt: Option<u64>,
+    /// Whether the realm counts failures; they are forgotten only then.
+    pub is_counted: bool,
+}
+
+/// What a login leads to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SessionStep {
+    /// A new session of that kind; an offline one has no online session beside it.
+    Start(StartSession, Kind),
+    /// A client's part in the session that the browser has.
+    Attach(AttachClient),
+}
+
+/// What a client has in an offline session, by the scope `offline_access`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OfflineGrant {
+    /// Limits of the offline session.
+    pub session_limits: Limits,
+    /// The client's own limits in it.
+    pub client_limits: Limits,
+    /// Granted scope, space-separated.
+    pub scope: String,
+}
+
 /// See [`super::Command::RedeemCode`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedeemCode {

@@ -4,7 +4,7 @@ use keyraft_model::{ClientUuid, UnixMs};
 
 use crate::{
     SmallMap,
-    command::{AttachClient, NewClientSession, Outcome},
+    command::{AttachClient, NewClientSession, OfflineGrant, Outcome},
     handle::Sid,
     machine::{
         State,
@@ -14,7 +14,7 @@ use crate::{
         codes, room,
         user_sessions::{self, AlreadyTaken, Missing},
     },
-    session::{ClientSession, Kind, Limits, UserSession},
+    session::{ClientSession, Kind, UserSession},
 };
 
 /// Grants a client its part of a session, anew where it has one. Its chains stay: a refresh token used up
@@ -91,22 +91,14 @@ pub(crate) fn without(sid: Sid, session: &UserSession, client: &ClientUuid, or_s
     Change::session(sid, rest)
 }
 
-/// What of an online session goes on without it; see `Command::StartOffline`.
-pub(crate) struct OfflinePart<'a> {
-    pub(crate) client: &'a ClientUuid,
-    pub(crate) session_limits: Limits,
-    pub(crate) client_limits: Limits,
-    pub(crate) scope: &'a str,
-}
-
 /// Decides `StartOffline`.
-pub(crate) fn start_offline(state: &State, sid: &str, part: &OfflinePart<'_>) -> Decision {
+pub(crate) fn start_offline(state: &State, sid: &str, client: &ClientUuid, part: &OfflineGrant) -> Decision {
     let now = state.clock;
     let (sid, mut online) = match user_sessions::to_change(state, sid, Kind::Online) {
         Ok(found) => found,
         Err(missing) => return missing.or(Outcome::NoSession),
     };
-    let Some(held) = online.clients.remove(part.client) else { return Decision::only(Outcome::NoSession) };
+    let Some(held) = online.clients.remove(client) else { return Decision::only(Outcome::NoSession) };
     let mut offline = match user_sessions::find(state, sid, Kind::Offline, now) {
         Ok(standing) => standing,
         Err(Missing::Gone) if room::for_session(state, &online.realm) => copy_of(online, now),
@@ -115,8 +107,8 @@ pub(crate) fn start_offline(state: &State, sid: &str, part: &OfflinePart<'_>) ->
     };
     offline.limits = part.session_limits;
     offline.last_use = now;
-    let before = offline.clients.remove(part.client);
-    offline.clients.insert(part.client.clone(), copy_of_client(held, before, part, now));
+    let before = offline.clients.remove(client);
+    offline.clients.insert(client.clone(), copy_of_client(held, before, part, now));
     user_sessions::set_ends(&mut offline, now);
     let change = Change::session(sid, offline.clone());
     Decision::with(Outcome::Started { session: offline, now }, change)
@@ -131,7 +123,7 @@ fn copy_of(online: UserSession, now: UnixMs) -> UserSession {
 fn copy_of_client(
     held: ClientSession,
     before: Option<ClientSession>,
-    part: &OfflinePart<'_>,
+    part: &OfflineGrant,
     now: UnixMs,
 ) -> ClientSession {
     let (started, chains) = before.map_or((now, SmallMap::new()), |before| (before.started, before.chains));
@@ -140,7 +132,7 @@ fn copy_of_client(
         last_use: now,
         expires: now,
         limits: part.client_limits,
-        scope: part.scope.to_owned(),
+        scope: part.scope.clone(),
         chains,
         ..held
     }

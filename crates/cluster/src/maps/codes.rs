@@ -8,7 +8,7 @@ use std::sync::Arc;
 use keyraft_model::UnixMs;
 
 use crate::{
-    command::{Challenge, Hash, NewCode, Outcome, RedeemCode, Redemption},
+    command::{Challenge, Hash, NewCode, OfflineGrant, Outcome, RedeemCode, Redemption},
     handle::Sid,
     machine::{
         State,
@@ -29,14 +29,17 @@ pub(crate) fn issue(state: &State, sid: Sid, new: &NewCode) -> Option<Change> {
     is_new.then(|| Change::Code { slot, hash: new.hash, code: Arc::new(Code::fresh(sid, new, state.clock)) })
 }
 
+/// The code of that session, used or not, while the state's clock has not passed its end.
+pub(crate) fn find<'a>(state: &'a State, sid: &str, hash: &Hash) -> Option<&'a Code> {
+    let sid = Sid::parse(sid)?;
+    let code = state.slot(sid.slot()).codes.get(hash)?;
+    let is_good = code.expires > state.clock && !state.epoch.refuses(code.issued);
+    (code.sid == sid && is_good).then_some(code)
+}
+
 /// Decides `RedeemCode`.
 pub(crate) fn redeem(state: &State, redeem: &RedeemCode) -> Decision {
-    let found = Sid::parse(&redeem.sid).and_then(|sid| {
-        let code = state.slot(sid.slot()).codes.get(&redeem.hash)?;
-        let is_good = code.expires > state.clock && !state.epoch.refuses(code.issued);
-        (code.sid == sid && is_good).then_some(code)
-    });
-    let Some(code) = found else { return answer(Redemption::Unknown) };
+    let Some(code) = find(state, &redeem.sid, &redeem.hash) else { return answer(Redemption::Unknown) };
     match &code.state {
         CodeState::Burnt => answer(Redemption::Unknown),
         CodeState::Redeemed { at } => reused(state, code, *at),
@@ -48,6 +51,21 @@ pub(crate) fn redeem(state: &State, redeem: &RedeemCode) -> Decision {
             }
         }
     }
+}
+
+/// Decides `RedeemOffline`.
+pub(crate) fn redeem_offline(state: &State, code: &RedeemCode, grant: &OfflineGrant) -> Decision {
+    let mut decision = redeem(state, code);
+    if let Outcome::Redeemed(redemption) = &mut decision.outcome
+        && let Redemption::Redeemed { session, .. } = redemption.as_mut()
+    {
+        let offline = clients::start_offline(state, &code.sid, &code.client, grant);
+        // No room, or a row has to be read first: the code stays fresh for the next try.
+        let Outcome::Started { session: started, .. } = offline.outcome else { return offline };
+        *session = started;
+        decision.changes.extend(offline.changes);
+    }
+    decision
 }
 
 /// What the authorization request said.

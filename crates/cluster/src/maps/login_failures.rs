@@ -96,18 +96,21 @@ pub(crate) fn settle(state: &State, realm: &RealmId, user: &UserId, settle: &Set
     Decision::with(Outcome::Settled(lockout), put(realm, user, failures))
 }
 
-/// Decides `ClearFailures`. Attempts in flight stay reserved: clearing must not give an attacker more of them.
+/// Decides `ClearFailures`.
 pub(crate) fn clear(state: &State, realm: &RealmId, user: Option<&UserId>) -> Decision {
     let done = Outcome::Done { now: state.clock };
     let Some(user) = user else { return Decision::with(done, Change::ForgetFailures(realm.clone())) };
-    match current(state, realm, user, state.clock) {
-        Some(mut failures) => {
-            let reserved = std::mem::take(&mut failures.value.reserved);
-            failures.value = LoginFailures { reserved, ..LoginFailures::default() };
-            Decision::with(done, put(realm, user, failures))
-        }
-        None => Decision::only(done),
-    }
+    Decision { outcome: done, changes: forget(state, realm, user, None).into_iter().collect() }
+}
+
+/// The change that forgets a user's failures, and the attempt that was `right`. Other attempts in flight stay reserved:
+/// forgetting must not give an attacker more of them.
+pub(crate) fn forget(state: &State, realm: &RealmId, user: &UserId, right: Option<u64>) -> Option<Change> {
+    let mut failures = current(state, realm, user, state.clock)?;
+    let mut reserved = std::mem::take(&mut failures.value.reserved);
+    reserved.retain(|(attempt, _)| Some(*attempt) != right);
+    failures.value = LoginFailures { reserved, ..LoginFailures::default() };
+    Some(put(realm, user, failures))
 }
 
 /// What falls due of a user's failures at the state's clock.

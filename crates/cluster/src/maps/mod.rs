@@ -20,12 +20,13 @@ pub(crate) mod single_use;
 pub(crate) mod user_sessions;
 
 use crate::{
-    command::{Command, Outcome},
+    command::{Command, OfflineGrant, Outcome},
     lab::{self, Plant},
     machine::{
         State,
         change::{Change, Decision},
     },
+    session::Kind,
 };
 
 /// Decides a command.
@@ -34,9 +35,11 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         lab::is_planted(Plant::PanickingCommand) && matches!(command, Command::EndSession { .. });
     assert!(!is_planted, "put in on purpose");
     match command {
-        Command::StartSession(start) => user_sessions::start(state, start),
+        Command::StartSession(start) => user_sessions::start(state, start, Kind::Online),
+        Command::SignIn(sign_in) => user_sessions::sign_in(state, sign_in),
         Command::AttachClient(attach) => clients::attach(state, attach),
         Command::RedeemCode(redeem) => codes::redeem(state, redeem),
+        Command::RedeemOffline(redeem, grant) => codes::redeem_offline(state, redeem, grant),
         Command::RotateRefresh(rotate) => chains::rotate(state, rotate),
         Command::Touch(touch) => user_sessions::touch(state, touch),
         Command::EndClientSession { sid, kind, client, or_session } => {
@@ -58,13 +61,8 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         Command::TakeOnce { key, lifespan } => single_use::take(state, key, *lifespan),
         Command::Revoke { realm, jti, lifespan } => revocations::revoke(state, realm, jti, *lifespan),
         Command::StartOffline { sid, client, session_limits, client_limits, scope } => {
-            let part = clients::OfflinePart {
-                client,
-                session_limits: *session_limits,
-                client_limits: *client_limits,
-                scope,
-            };
-            clients::start_offline(state, sid, &part)
+            let (session_limits, client_limits, scope) = (*session_limits, *client_limits, scope.clone());
+            clients::start_offline(state, sid, client, &OfflineGrant { session_limits, client_limits, scope })
         }
         Command::SetNotes { sid, kind, notes } => user_sessions::set_notes(state, sid, *kind, notes),
         Command::TakeIssued { key, issued, lifespan } => {

@@ -7,13 +7,13 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
     SmallMap,
-    command::{LoginTaken, Outcome, StartSession, Touch},
+    command::{LoginTaken, Outcome, SessionStep, SignIn, StartSession, Touch},
     handle::{self, Sid, place_of_user},
     machine::{
         State,
         change::{Change, Decision, RowFollows},
     },
-    maps::{clients, codes, pending, room, single_use},
+    maps::{clients, codes, login_failures, pending, room, single_use},
     row::RowKey,
     session::{ClientSession, Kind, Limits, Notes, UserSession},
 };
@@ -111,20 +111,39 @@ pub(crate) fn take_login(
     Ok(pending::forget(state, realm, &login.id).chain([take]).collect())
 }
 
-/// Decides `StartSession`.
-pub(crate) fn start(state: &State, start: &StartSession) -> Decision {
+/// Decides `SignIn`.
+pub(crate) fn sign_in(state: &State, sign_in: &SignIn) -> Decision {
+    let mut decision = match &sign_in.session {
+        SessionStep::Start(new, kind) => start(state, new, *kind),
+        SessionStep::Attach(attach) => clients::attach(state, attach),
+    };
+    if sign_in.is_counted
+        && let Outcome::Started { session, .. } = &decision.outcome
+    {
+        decision.changes.extend(login_failures::forget(
+            state,
+            &session.realm,
+            &session.user,
+            sign_in.attempt,
+        ));
+    }
+    decision
+}
+
+/// Decides the start of a session of that kind.
+pub(crate) fn start(state: &State, start: &StartSession, kind: Kind) -> Decision {
     let now = state.clock;
     let sid =
         Sid::parse(&start.sid).filter(|sid| sid.slot() == handle::slot_of_user(&start.realm, &start.user));
     let Some(sid) = sid else { return Decision::only(Outcome::NoSession) };
-    let (key, slot) = ((sid, Kind::Online), state.slot(sid.slot()));
+    let (key, slot) = ((sid, kind), state.slot(sid.slot()));
     if slot.sessions.contains_key(&key) || slot.tombstones.contains_key(&key) {
         return Decision::only(Outcome::NoSession);
     }
     if !room::for_session(state, &start.realm) {
         return Decision::only(Outcome::Full);
     }
-    let mut session = begin(start, now);
+    let mut session = begin(start, kind, now);
     let login = match take_login(state, sid, &session, start.login.as_ref()) {
         Ok(login) => login,
         Err(AlreadyTaken) => return Decision::only(Outcome::LoginTaken),
@@ -139,10 +158,10 @@ pub(crate) fn start(state: &State, start: &StartSession) -> Decision {
     Decision { outcome: Outcome::Started { session, now }, changes }
 }
 
-fn begin(start: &StartSession, now: UnixMs) -> UserSession {
+fn begin(start: &StartSession, kind: Kind, now: UnixMs) -> UserSession {
     UserSession {
         sid: start.sid.clone(),
-        kind: Kind::Online,
+        kind,
         realm: start.realm.clone(),
         user: start.user.clone(),
         started: now,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_cluster::{
-    command::{AttachClient, LoginTaken, StartSession},
+    command::{AttachClient, LoginTaken, SessionStep, StartSession},
     handle,
     session::{Kind, UserSession},
 };
@@ -62,9 +62,6 @@ impl Journey {
         };
         match started {
             Started::Started { session, now } => {
-                if is_fresh {
-                    self.core().forget_failures(&realm, &user.user.id).await?;
-                }
                 self.sign_in(&session, &user.user.username, now).await?;
                 let granted = Granted { session: &session, secret: &secret, now };
                 let protocol = Arc::clone(&self.login.parts().protocol);
@@ -116,7 +113,7 @@ impl Journey {
     }
 
     async fn start_as(
-        &self,
+        &mut self,
         sid: String,
         user: &UserRecord,
         grant: Grant,
@@ -130,25 +127,23 @@ impl Journey {
         }
         notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
         notes.extend(self.levels_to_note().map(|levels| (facts::LEVELS.to_owned(), levels)));
-        self.core()
-            .sessions
-            .start(StartSession {
-                sid,
-                realm: realm.realm.id.clone(),
-                user: user.user.id.clone(),
-                limits: sessions::new_limits(realm, Kind::Online, remember_me),
-                remember_me,
-                ip_address: self.browser.origin.client_ip.to_string(),
-                notes,
-                client: Some(grant.client),
-                code: grant.code,
-                login: Some(self.taken()),
-            })
-            .await
+        let start = StartSession {
+            sid,
+            realm: realm.realm.id.clone(),
+            user: user.user.id.clone(),
+            limits: sessions::new_limits(realm, Kind::Online, remember_me),
+            remember_me,
+            ip_address: self.browser.origin.client_ip.to_string(),
+            notes,
+            client: Some(grant.client),
+            code: grant.code,
+            login: Some(self.taken()),
+        };
+        self.take_step(SessionStep::Start(start, Kind::Online)).await
     }
 
     async fn join(
-        &self,
+        &mut self,
         sid: &str,
         user: &UserRecord,
         grant: Grant,
@@ -159,18 +154,28 @@ impl Journey {
             notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
             notes.extend(self.levels_to_note().map(|levels| (facts::LEVELS.to_owned(), levels)));
         }
-        self.core()
-            .sessions
-            .attach(AttachClient {
-                sid: sid.to_owned(),
-                realm: self.browser.realm.realm.id.clone(),
-                user: user.user.id.clone(),
-                client: grant.client,
-                code: grant.code,
-                login: Some(self.taken()),
-                notes,
-            })
-            .await
+        let attach = AttachClient {
+            sid: sid.to_owned(),
+            realm: self.browser.realm.realm.id.clone(),
+            user: user.user.id.clone(),
+            client: grant.client,
+            code: grant.code,
+            login: Some(self.taken()),
+            notes,
+        };
+        self.take_step(SessionStep::Attach(attach)).await
+    }
+
+    /// Only a proof ends the count of failures: a cookie says nothing of who guesses the password meanwhile.
+    async fn take_step(&mut self, step: SessionStep) -> Result<Started, Error> {
+        let sessions = &self.login.parts().core.sessions;
+        match step {
+            proven if self.is_fresh() => {
+                sessions.sign_in(&self.browser.realm, proven, &mut self.attempt).await
+            }
+            SessionStep::Start(start, _) => sessions.start(start).await,
+            SessionStep::Attach(attach) => sessions.attach(attach).await,
+        }
     }
 
     /// This login, taken once: its form, posted again, signs nobody in.

@@ -4,15 +4,14 @@
 //! authenticated client burns it; what reaches us before that does not.
 
 use keyraft_cluster::command::{RedeemCode, Redemption as Outcome};
-use keyraft_cluster::session::{Notes, UserSession};
+use keyraft_cluster::{Presented, session::Notes};
 use keyraft_crypto::digest;
-use keyraft_model::UnixMs;
+use keyraft_model::{RealmId, UserId};
 use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
-use super::{GrantError, Redemption, password};
+use super::{GrantError, Redemption, permit::Permit};
 use crate::code::Code;
 use crate::notes;
-use crate::tokens::GrantedScopes;
 use crate::tokens::issue::Authorization;
 
 /// Redeems it.
@@ -33,7 +32,9 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
         // One that is malformed matches nothing, and burns the code like any other wrong one.
         verifier: verifier.map(|verifier| digest::sha256(verifier.as_bytes())),
     };
-    let outcome = request.oidc.core.sessions.redeem(command).await?;
+    let foreseen = foresee(&request, &command).await?;
+    let offline = foreseen.as_ref().and_then(|permit| permit.as_ref().ok()?.offline.clone());
+    let outcome = request.oidc.core.sessions.redeem(command, offline).await?;
     let (session, notes, now) = match outcome {
         Outcome::Redeemed { session, notes, now, .. } => (session, notes, now),
         Outcome::Unknown | Outcome::Reused { .. } => return Err(GrantError::CodeNotValid),
@@ -45,7 +46,42 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
         Outcome::VerifierMismatch => return Err(GrantError::VerifierMismatch),
         Outcome::SessionEnded => return Err(GrantError::NoSession),
     };
-    if session.realm != request.asked.realm.realm.id {
+    let permit = match foreseen {
+        Some(permit) => permit?,
+        None => permit(&request, &session.realm, &session.user, &notes).await?,
+    };
+    let nonce = notes.get(notes::NONCE).cloned();
+    permit.authorize(&request, GrantType::AuthorizationCode, (session, now), nonce).await
+}
+
+/// What a code will give if it is redeemed, where that can be told. A refusal waits for the command, which burns the code
+/// and has the first word.
+///
+/// # Errors
+/// A code that nobody issued, for which a stranger gets no entry of the log; and what cannot be known now, which must
+/// not cost the client its code.
+async fn foresee(
+    request: &Redemption<'_>,
+    code: &RedeemCode,
+) -> Result<Option<Result<Permit, GrantError>>, GrantError> {
+    match request.oidc.core.sessions.presented(&code.sid, &code.hash).await? {
+        Presented::Unknown => Err(GrantError::CodeNotValid),
+        Presented::Spent => Ok(None),
+        Presented::Fresh { realm, user, notes } => match permit(request, &realm, &user, &notes).await {
+            Err(failure @ GrantError::Failure(_)) => Err(failure),
+            judged => Ok(Some(judged)),
+        },
+    }
+}
+
+/// What a code gives that was issued there, for him, with these notes.
+async fn permit(
+    request: &Redemption<'_>,
+    realm: &RealmId,
+    user: &UserId,
+    notes: &Notes,
+) -> Result<Permit, GrantError> {
+    if *realm != request.asked.realm.realm.id {
         return Err(GrantError::CodeNotValid);
     }
     match (notes.get(notes::KEY), request.key) {
@@ -53,40 +89,5 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
         (Some(bound), Some(proven)) if bound != proven => return Err(GrantError::CodeOfOtherKey),
         _ => {}
     }
-    let scope = notes.get(notes::SCOPE).cloned().unwrap_or_default();
-    let nonce = notes.get(notes::NONCE).cloned();
-    after_login(&request, GrantType::AuthorizationCode, (session, now), scope, nonce).await
-}
-
-/// What a client may have for whom a person signed in, in that session and at that time by the log's clock.
-pub(super) async fn after_login(
-    request: &Redemption<'_>,
-    grant: GrantType,
-    (session, now): (UserSession, UnixMs),
-    scope: String,
-    nonce: Option<String>,
-) -> Result<Authorization, GrantError> {
-    let user = request.enabled_user(&session.user).await?;
-    let granted = GrantedScopes::of(&request.asked.realm, request.client, Some(&scope));
-    let is_offline = granted.is_offline();
-    if is_offline && !granted.permitted(&request.asked.realm, &user).is_offline() {
-        return Err(GrantError::OfflineNotAllowed);
-    }
-    let (session, now) =
-        if is_offline { password::start_offline(request, &session, &scope).await? } else { (session, now) };
-    Ok(Authorization {
-        grant,
-        user,
-        scope,
-        narrowed: None,
-        session: Some(session),
-        notes: Notes::new(),
-        nonce,
-        acr: None,
-        rotation: None,
-        audience: Vec::new(),
-        key: None,
-        exchange: None,
-        now,
-    })
+    Permit::of(request, user, notes.get(notes::SCOPE).cloned().unwrap_or_default()).await
 }

@@ -5,7 +5,7 @@ use keyraft_cluster::session::Kind;
 use keyraft_crypto::digest;
 use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
-use super::{GrantError, Redemption, authorization_code};
+use super::{GrantError, Redemption, permit::Permit};
 use crate::device::{self, DeviceCode};
 use crate::notes;
 use crate::tokens::issue::Authorization;
@@ -39,8 +39,8 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     let session = sessions.find(realm, &sid, Kind::Online).await?;
     let session = session.filter(|session| session.user == user).ok_or(GrantError::NoSession)?;
     let nonce = notes.get(notes::NONCE).cloned();
-    authorization_code::after_login(&request, GrantType::DeviceCode, ((*session).clone(), now), scope, nonce)
-        .await
+    let permit = Permit::of(&request, &session.user, scope).await?;
+    permit.authorize(&request, GrantType::DeviceCode, ((*session).clone(), now), nonce).await
 }
 
 fn check_verifier(challenge: Option<[u8; 32]>, verifier: Option<&str>) -> Result<(), GrantError> {

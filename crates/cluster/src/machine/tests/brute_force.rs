@@ -4,8 +4,11 @@ use keyraft_model::{DurationMs, UnixMs};
 
 use super::kit::*;
 use crate::{
-    command::{Attempt, AttemptOutcome, AttemptPolicy, Command, Lockout, LoginFailures, Outcome},
+    command::{
+        Attempt, AttemptOutcome, AttemptPolicy, Command, Lockout, LoginFailures, Outcome, SessionStep, SignIn,
+    },
     maps::login_failures,
+    session::Kind,
 };
 
 fn reserve(play: &mut Play, after: i64, attempt: u64, policy: AttemptPolicy) -> Attempt {
@@ -252,4 +255,24 @@ fn clearing_a_realm_leaves_other_realms_alone() {
 
     assert_eq!(failures(&play, 3), LoginFailures::default());
     assert!(login_failures::current(&play.state, &"other".into(), &alice(), until(3)).is_some());
+}
+
+#[test]
+fn a_session_that_stands_ends_the_count_and_settles_its_own_attempt_alone() {
+    let (mut play, policy) = (Play::default(), three_attempts());
+    fail(&mut play, 1, policy);
+    reserve(&mut play, 2, 7, policy);
+    reserve(&mut play, 3, 8, policy);
+    let sign_in = |session| Command::SignIn(SignIn { session, attempt: Some(7), is_counted: true });
+    let before = failures(&play, 3);
+
+    let refused = play.at(4, sign_in(SessionStep::Attach(attach(&fixed_sid(&alice(), 1), shop()))));
+    assert_eq!((refused, failures(&play, 4)), (Outcome::NoSession, before));
+
+    let started = play.at(5, sign_in(SessionStep::Start(start(&alice()), Kind::Online)));
+    assert!(matches!(started, Outcome::Started { .. }), "{started:?}");
+    assert_eq!(
+        failures(&play, 5),
+        LoginFailures { reserved: vec![(8, until(3))], ..LoginFailures::default() }
+    );
 }

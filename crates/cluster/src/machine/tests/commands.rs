@@ -141,6 +141,23 @@ fn an_offline_session_outlives_the_online_one() {
 }
 
 #[test]
+fn a_code_and_its_offline_session_go_together_or_not_at_all() {
+    let mut play = Play::default();
+    let sid = play.sign_in(0);
+    let (command, room) = (Command::RedeemOffline(redeem(&sid), offline()), play.state.bound);
+
+    play.apply(1, Body::Bound(1));
+    assert_eq!(play.at(2, command.clone()), Outcome::Full);
+
+    play.apply(3, Body::Bound(room));
+    play.at(4, command.clone());
+    assert!(play.alive(4, &sid, Kind::Offline).is_some(), "the code was still fresh");
+
+    play.at(5, command);
+    assert_eq!(play.alive(5, &sid, Kind::Offline), None, "its reuse ends what it made");
+}
+
+#[test]
 fn another_user_is_not_attached_to_a_session() {
     let mut play = Play::default();
     let sid = play.sign_in(0);

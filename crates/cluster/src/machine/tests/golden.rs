@@ -12,8 +12,8 @@ use crate::{
     command::{
         AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndUser, EndWithNotice,
         FenceScope, Load, LoginTaken, MarkPersisted, MoveForward, NewNotice, NoticeTo, OnceKey, OnceKind,
-        Outcome, PendingKind, PushRequest, PutPending, RotateRefresh, Settled, StartDevice, StartSession,
-        Used,
+        Outcome, PendingKind, PushRequest, PutPending, RotateRefresh, SessionStep, Settled, SignIn,
+        StartDevice, StartSession, Used,
     },
     machine::image::{Globals, SlotImage},
     row::{LoadRow, Row, RowKey, Version},
@@ -224,9 +224,17 @@ fn others() -> [Command; 14] {
 }
 
 /// What came since, in its order in the enum; not part of the state below.
-fn latest() -> [Command; 1] {
+fn latest() -> [Command; 3] {
     let notify = NoticeTo { issuer: "https://id.test/lab".into(), clients: None };
-    [Command::EndUser(EndUser { realm: lab(), user: alice(), notify })]
+    [
+        Command::EndUser(EndUser { realm: lab(), user: alice(), notify }),
+        Command::SignIn(SignIn {
+            session: SessionStep::Start(first_start(), Kind::Offline),
+            attempt: Some(7),
+            is_counted: true,
+        }),
+        Command::RedeemOffline(redeem(SID), offline()),
+    ]
 }
 
 /// A payload that was written once is read for as long as rows of it may stand.

@@ -4,8 +4,8 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
     command::{
-        AttachClient, AttemptPolicy, Challenge, Command, Hash, NewClientSession, NewCode, Outcome,
-        RedeemCode, Redemption, RotateRefresh, Rotation, StartSession, Touch,
+        AttachClient, AttemptPolicy, Challenge, Command, Hash, NewClientSession, NewCode, OfflineGrant,
+        Outcome, RedeemCode, Redemption, RotateRefresh, Rotation, StartSession, Touch,
     },
     handle::Sid,
     machine::{Body, Entry, State},
@@ -165,6 +165,14 @@ pub(super) fn redeem(sid: &str) -> RedeemCode {
         client: shop(),
         redirect_uri: Some("https://shop.test/cb".into()),
         verifier: Some(VERIFIER),
+    }
+}
+
+pub(super) fn offline() -> OfflineGrant {
+    OfflineGrant {
+        session_limits: Limits { max: None, idle: Some(DurationMs(30 * 24 * HOUR)) },
+        client_limits: Limits::default(),
+        scope: "openid offline_access".into(),
     }
 }
 

@@ -11,7 +11,7 @@ use crate::{
     command::{
         AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndUser, EndWithNotice,
         FenceScope, Load, MarkPersisted, MoveForward, NewNotice, NoticeTo, OnceKey, OnceKind, PendingKind,
-        PushRequest, PutPending, RotateRefresh, Settled, StartDevice, Used,
+        PushRequest, PutPending, RotateRefresh, SessionStep, Settled, SignIn, StartDevice, Used,
     },
     handle::SLOTS,
     machine::{Body, Entry, State, image::Image, usage::Map},
@@ -67,10 +67,20 @@ fn of_session(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) 
             let mut start = start(&user);
             start.sid = sid;
             start.code = Some(crate::command::NewCode { hash: [number; 32], client, ..code() });
-            Command::StartSession(start)
+            if small < 2 {
+                return Command::StartSession(start);
+            }
+            let session = SessionStep::Start(start, kind);
+            Command::SignIn(SignIn { session, attempt: Some(small.into()), is_counted: true })
         }
         1 => Command::AttachClient(crate::command::AttachClient { user, ..attach(&sid, client) }),
-        2 => Command::RedeemCode(crate::command::RedeemCode { hash: [number; 32], client, ..redeem(&sid) }),
+        2 => {
+            let code = crate::command::RedeemCode { hash: [number; 32], client, ..redeem(&sid) };
+            match kind {
+                Kind::Online => Command::RedeemCode(code),
+                Kind::Offline => Command::RedeemOffline(code, offline()),
+            }
+        }
         3 => {
             let jtis = ["a", "b", "c", "d"];
             let next = jtis[(usize::from(small) + 1) % 4];

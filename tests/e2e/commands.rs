@@ -1,0 +1,129 @@
+//! What each step of the protocol writes to the replicated log. An entry is a wait for a majority's disks.
+
+use anyhow::Result;
+use keyraft_harness::{Agent, Keyraft, code_now, free_port};
+use serde_json::json;
+
+use crate::{
+    login::try_password,
+    shop::{Shop, parameter},
+};
+
+/// A server, and where it says how many commands it has written.
+struct Counted {
+    keyraft: Keyraft,
+    metrics: String,
+}
+
+impl Counted {
+    async fn start() -> Result<Self> {
+        let port = free_port()?.to_string();
+        let settings = [("KC_HTTP_MANAGEMENT_PORT", port.as_str()), ("KC_METRICS_ENABLED", "true")];
+        let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;
+        Ok(Self { keyraft, metrics: format!("http://127.0.0.1:{port}/metrics") })
+    }
+
+    async fn commands(&self) -> Result<u64> {
+        let text = self.keyraft.http().get(&self.metrics).send().await?.text().await?;
+        let count = text.lines().find_map(|line| line.strip_prefix("keyraft_session_commands_total "));
+        Ok(count.unwrap_or("0").parse()?)
+    }
+
+    /// Takes a step, which must write exactly so many.
+    async fn writes<T>(&self, commands: u64, what: &str, step: impl Future<Output = Result<T>>) -> Result<T> {
+        let before = self.commands().await?;
+        let came = step.await?;
+        assert_eq!(self.commands().await? - before, commands, "{what}");
+        Ok(came)
+    }
+}
+
+#[tokio::test]
+async fn each_step_is_one_command_and_a_protected_login_two() -> Result<()> {
+    let server = Counted::start().await?;
+    for (name, is_protected, login) in [("plain", false, 1), ("protected", true, 2)] {
+        let settings = json!({ "bruteForceProtected": is_protected, "revokeRefreshToken": true });
+        let realm = server.keyraft.realm(name, settings).await?;
+        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        for scope in ["openid", "openid offline_access"] {
+            let (mut agent, request) = (Agent::new(&server.keyraft), shop.authorize(&[("scope", scope)])?);
+            let form = [
+                ("grant_type", "password"),
+                ("username", "alice"),
+                ("password", &alice.password),
+                ("scope", scope),
+            ];
+
+            let back = server.writes(login, "login", agent.sign_in(&request, &alice)).await?;
+            let tokens = server.writes(1, "code", shop.redeem(&parameter(&back, "code")?)).await?;
+            let tokens = server.writes(1, "refresh", shop.refresh(tokens.text("refresh_token")?)).await?;
+            assert!(server.writes(0, "introspection", shop.is_active(tokens.text("access_token")?)).await?);
+            server.writes(1, "single sign-on", shop.code(&mut agent, &alice)).await?;
+            let out = format!("{}?id_token_hint={}", realm.endpoint("logout"), tokens.text("id_token")?);
+            server.writes(1, "logout", agent.open(&out)).await?;
+            let direct = server.writes(login, "password grant", shop.token(&form)).await?;
+            assert_eq!(shop.refresh(direct.text("refresh_token")?).await?.status, 200);
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_command_that_signs_in_forgets_earlier_failures() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = server.keyraft.realm("slip", json!({ "bruteForceProtected": true })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let count = realm.path(&format!("/attack-detection/brute-force/users/{}", alice.id));
+    let mut agent = Agent::new(&server.keyraft);
+    let page = agent.open(&shop.authorize(&[])?).await?;
+    let page = server.writes(2, "wrong", try_password(&mut agent, &page, "alice", "slip")).await?;
+    assert_eq!(server.keyraft.read(&count).await?["numFailures"], 1);
+
+    server.writes(2, "right", try_password(&mut agent, &page, "alice", &alice.password)).await?;
+
+    assert_eq!(server.keyraft.read(&count).await?["numFailures"], 0);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_right_password_that_starts_no_session_leaves_no_attempt_in_flight() -> Result<()> {
+    let server = Counted::start().await?;
+    // One attempt at a time: one that stayed reserved would hold the next one up, and then lock her out.
+    let realm =
+        server.keyraft.realm("one", json!({ "bruteForceProtected": true, "failureFactor": 1 })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let bob = realm.person_with("bob", json!({ "requiredActions": ["UPDATE_PASSWORD"] })).await?;
+    let mut agent = Agent::new(&server.keyraft);
+    let page = agent.open(&shop.authorize(&[])?).await?;
+
+    let page =
+        server.writes(2, "first factor", try_password(&mut agent, &page, "alice", &alice.password)).await?;
+    let code = code_now(&alice.otp_secret);
+    let both =
+        [("grant_type", "password"), ("username", "alice"), ("password", &alice.password), ("totp", &code)];
+    let not_set_up = [("grant_type", "password"), ("username", "bob"), ("password", &bob.password)];
+    let refused = server.writes(2, "refused afterwards", shop.token(&not_set_up)).await?;
+
+    assert!(page.form()?.has("otp"), "{}", page.body);
+    assert_eq!(shop.token(&both).await?.status, 200);
+    assert_eq!(refused.text("error_description")?, "Account is not fully set up");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_stranger_writes_nothing() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = server.keyraft.realm("strange", json!({ "bruteForceProtected": true })).await?;
+    let public = json!({ "publicClient": true, "serviceAccountsEnabled": false });
+    let (kiosk, alice) = (Shop::open_with(&realm, "kiosk", public).await?, realm.person("alice").await?);
+    let mut made_up = kiosk.code(&mut Agent::new(&server.keyraft), &alice).await?;
+    made_up.replace_range(..8, "00000000");
+    let mut agent = Agent::new(&server.keyraft);
+
+    let page = server.writes(0, "login page", agent.open(&kiosk.authorize(&[])?)).await?;
+    server.writes(0, "unknown name", try_password(&mut agent, &page, "nobody", "guess")).await?;
+    let refused = server.writes(0, "made-up code", kiosk.redeem(&made_up)).await?;
+
+    assert_eq!(refused.refusal(), (400, "invalid_grant"));
+    Ok(())
+}
