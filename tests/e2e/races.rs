@@ -154,3 +154,27 @@ async fn one_form_sent_by_many_at_once_is_no_fault_of_ours() -> Result<()> {
     assert!(answers.iter().all(|answer| answer.status < 500), "{answers:?}\n{}", keyraft.log());
     Ok(())
 }
+
+#[tokio::test]
+async fn single_sign_on_that_races_a_logout_starts_no_session() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("outrun", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let silent = shop.authorize(&[("prompt", "none")])?;
+    for _ in 0..10 {
+        let mut agent = Agent::new(&keyraft);
+        let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
+        let out = format!("{}?id_token_hint={}", realm.endpoint("logout"), tokens.text("id_token")?);
+        let thieves = vec![agent.clone(); 8].into_iter().map(async |mut thief| {
+            for _ in 0..4 {
+                thief.open(&silent).await?;
+            }
+            anyhow::Ok(())
+        });
+
+        tokio::try_join!(try_join_all(thieves), agent.open(&out))?;
+
+        assert_eq!(keyraft.read(&realm.path(&format!("/users/{}/sessions", alice.id))).await?, json!([]));
+    }
+    Ok(())
+}

@@ -47,18 +47,11 @@ impl Journey {
             Ok(grant) => grant,
             Err(why) => return Ok(self.tell(why).await),
         };
-        let mut secret = grant.secret.clone();
+        let secret = grant.secret.clone();
         let started = if joined.is_some() {
-            match self.join(&sid, &user, grant, &finished).await? {
-                Started::NoSession => {
-                    let (started, fresh) = self.start(&user, &finished).await?;
-                    secret = fresh;
-                    started
-                }
-                other => other,
-            }
+            self.join(&sid, &user, grant, &finished).await?
         } else {
-            self.start_as(sid, &user, grant, &finished).await?
+            self.start(sid, &user, grant, &finished).await?
         };
         match started {
             Started::Started { session, now } => {
@@ -70,6 +63,7 @@ impl Journey {
                 self.tell_of_login(&session, &user, told);
                 Ok(self.with_cookies(response))
             }
+            Started::NoSession if joined.is_some() => self.without_session().await,
             Started::LoginTaken => Ok(self.tell(Refused::Expired).await),
             Started::OtherUser | Started::NoSession => {
                 Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "expiredCodeMessage")))
@@ -99,20 +93,18 @@ impl Journey {
         });
     }
 
-    /// A new session under a handle of its own; the grant's code names its session, so it is asked for anew.
-    /// Gives the code's new secret part too.
-    async fn start(&mut self, user: &UserRecord, finished: &Finished) -> Result<(Started, String), Error> {
-        let sid = handle::new_sid(&self.browser.realm.realm.id, &user.user.id);
-        match self.login.parts().protocol.grant(&self.browser, &self.request, finished, &sid) {
-            Ok(grant) => {
-                let secret = grant.secret.clone();
-                Ok((self.start_as(sid, user, grant, finished).await?, secret))
-            }
-            Err(_) => Ok((Started::NoSession, String::new())),
+    /// The session was ended while this request went on with it, and what it had proven went with it: the flow says
+    /// whether the tab's own proofs are enough. A new session in its place would outlive the logout.
+    async fn without_session(&mut self) -> Result<Response, Error> {
+        self.identity = None;
+        identity::clear(&mut self.browser.cookies);
+        if self.tab.user.is_none() {
+            (self.user, self.credentials) = (None, None);
         }
+        Box::pin(self.next()).await
     }
 
-    async fn start_as(
+    async fn start(
         &mut self,
         sid: String,
         user: &UserRecord,
