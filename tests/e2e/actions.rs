@@ -1,6 +1,7 @@
 //! Required actions: what a login asks of a person, and what an application may ask for.
 
 use anyhow::{Context as _, Result};
+use http::Method;
 use keyraft_harness::{Agent, Answer, Person, base32, code_now};
 use serde_json::json;
 
@@ -119,5 +120,48 @@ async fn terms_are_accepted_once_or_the_application_is_told() -> Result<()> {
     assert!(parameter(&accepted.url, "code").is_ok() && parameter(&again.url, "code").is_ok());
     let stored = keyraft.read(&realm.path(&format!("/users/{}", alice.id))).await?;
     assert_eq!(stored["requiredActions"], json!([]));
+    Ok(())
+}
+
+#[tokio::test]
+async fn who_was_signed_out_or_disabled_meanwhile_sets_no_password() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("late", json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let disable = Some(json!({ "enabled": false }));
+    for (name, method, path, body) in
+        [("alice", Method::POST, "/logout", None), ("bob", Method::PUT, "", disable)]
+    {
+        let (person, mut agent) = (realm.person(name).await?, Agent::new(&keyraft));
+        let user = realm.path(&format!("/users/{}", person.id));
+        let mut form =
+            enter(&mut agent, &shop, &person, &[("kc_action", "UPDATE_PASSWORD")]).await?.form()?;
+        form.fields = vec![("password-new".to_owned(), "of a thief".to_owned())];
+        let before = keyraft.read(&format!("{user}/credentials")).await?;
+
+        keyraft.admin(method, &format!("{user}{path}"), body).await?;
+        agent.send(&form).await?;
+
+        assert_eq!(keyraft.read(&format!("{user}/credentials")).await?, before, "{name}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_copy_of_a_finished_login_sets_no_password() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("copied", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let page = enter(&mut agent, &shop, &alice, &[("kc_action", "UPDATE_PASSWORD")]).await?;
+    let (mut thief, mut form) = (agent.clone(), page.form()?);
+    form.fields = vec![("password-new".to_owned(), "of a thief".to_owned())];
+    let mut cancel = page.form()?;
+    cancel.fields.push(("cancel-aia".to_owned(), "true".to_owned()));
+    parameter(&agent.send(&cancel).await?.url, "code")?;
+
+    thief.send(&form).await?;
+
+    assert_eq!(shop.sign_in(&alice).await?.status, 200);
     Ok(())
 }

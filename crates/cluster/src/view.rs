@@ -81,6 +81,11 @@ impl View {
         single_use::is_login_taken(&self.shared.read(), realm, user, id)
     }
 
+    /// Whether a login in progress whose first proof was given then has been ended, as by signing its user out everywhere.
+    pub fn is_proof_void(&self, realm: &RealmId, user: &UserId, proven: UnixMs) -> bool {
+        user_sessions::is_proof_void(&self.shared.read(), realm, user, proven)
+    }
+
     /// Whether something that may be taken once was taken.
     pub fn is_taken(&self, key: &OnceKey) -> bool {
         single_use::is_key_taken(&self.shared.read(), key)

@@ -17,7 +17,7 @@ use crate::{
     auth_session::Place,
     journey::Journey,
     login::{BROWSER, Login},
-    protocol::{Browser, LoginRequest},
+    protocol::{Browser, LoginRequest, Refused},
     view,
 };
 
@@ -64,8 +64,16 @@ impl FromRequestParts<Login> for Arrived {
 
     async fn from_request_parts(parts: &mut Parts, login: &Login) -> Result<Self, Response> {
         let arrival = Arrival::from_request_parts(parts, login).await?;
-        let journey = arrival.journey(login).await.map_err(|response| *response)?;
-        Ok(Self { journey, query: arrival.query })
+        let mut journey = arrival.journey(login).await.map_err(|response| *response)?;
+        // The last command would refuse it too, but on the way there a copy of its cookie could set a password.
+        match journey.is_over().await {
+            Ok(false) => Ok(Self { journey, query: arrival.query }),
+            Ok(true) => {
+                journey.forget_tab();
+                Err(journey.tell(Refused::Expired).await)
+            }
+            Err(error) => Err(view::unavailable(&journey.browser, &error)),
+        }
     }
 }
 

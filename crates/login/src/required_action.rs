@@ -47,7 +47,7 @@ async fn take(journey: &mut Journey, query: &Fields, form: &Fields) -> Result<Op
     if !is_ours || journey.step().await? != Ok(Next::Done) {
         return Ok(None);
     }
-    let Some(user) = journey.user.clone() else { return Ok(None) };
+    let Some(user) = journey.user.clone().filter(|user| user.user.enabled) else { return Ok(None) };
     let Ok(Some(action)) = actions::due(journey, &user).await? else { return Ok(None) };
     if query.filled("execution") != Some(action.alias()) {
         return Ok(None);

@@ -91,6 +91,12 @@ pub(crate) fn set_ends(session: &mut UserSession, now: UnixMs) {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AlreadyTaken;
 
+/// Whether what a user proved at that time counts no more: he was signed out since, or nobody could tell.
+pub(crate) fn is_proof_void(state: &State, realm: &RealmId, user: &UserId, proven: UnixMs) -> bool {
+    let is_forgotten = proven.plus(crate::machine::fences::Fences::MEMORY) <= state.clock;
+    is_forgotten || state.fences.ends_user(realm, user, Kind::Online, proven) || state.epoch.refuses(proven)
+}
+
 /// The changes that take the login in progress which a start names.
 pub(crate) fn take_login(
     state: &State,
@@ -100,9 +106,7 @@ pub(crate) fn take_login(
 ) -> Result<Vec<Change>, AlreadyTaken> {
     let Some(login) = login else { return Ok(Vec::new()) };
     let (realm, user) = (&session.realm, &session.user);
-    let is_forgotten = login.proven.plus(crate::machine::fences::Fences::MEMORY) <= state.clock;
-    let is_behind = state.fences.ends_user(realm, user, Kind::Online, login.proven);
-    if is_forgotten || is_behind || state.epoch.refuses(login.proven) {
+    if is_proof_void(state, realm, user, login.proven) {
         return Err(AlreadyTaken);
     }
     let key = single_use::login_key(realm, &login.id);
