@@ -27,7 +27,7 @@ async fn press(agent: &mut Agent, page: &Answer, button: &str) -> Result<Answer>
 }
 
 /// Sets codes up with the secret that the page shows; returns it and what comes then.
-async fn set_up(agent: &mut Agent, page: &Answer) -> Result<(String, Answer)> {
+pub(crate) async fn set_up(agent: &mut Agent, page: &Answer) -> Result<(String, Answer)> {
     let mut form = page.form()?;
     let secret = form.fields.iter().find(|(name, _)| name == "totpSecret").context("no secret")?.1.clone();
     let secret = base32(secret.as_bytes());

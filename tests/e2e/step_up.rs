@@ -7,6 +7,7 @@ use keyraft_harness::{Agent, Answer, Keyraft, Person, Realm, code_now};
 use serde_json::{Value, json};
 
 use crate::{
+    actions::set_up,
     flows::{config, configured, flow, part, step},
     keyraft,
     login::try_password,
@@ -119,5 +120,27 @@ async fn a_level_that_is_too_old_is_reached_anew() -> Result<()> {
     form.fill("password", &alice.password);
     let renewed = agent.send(&form).await?;
     assert_eq!(acr(&shop, &renewed).await?, "1");
+    Ok(())
+}
+
+#[tokio::test]
+async fn who_lacks_the_factor_of_a_level_sets_it_up_first() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = climbing(&keyraft, 600).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let bank = Shop::open_with(&realm, "bank", json!({ "attributes": { "minimum.acr.value": "2" } })).await?;
+    let mut agent = Agent::new(&keyraft);
+    shop.code(&mut agent, &alice).await?;
+
+    let page = agent.open(&bank.authorize(&[])?).await?;
+    assert_eq!(page.status, 200, "{}", page.url);
+    assert_eq!(acr(&bank, &set_up(&mut agent, &page).await?.1).await?, "2");
+    assert_eq!(acr(&bank, &agent.open(&bank.authorize(&[])?).await?).await?, "2");
+
+    let (bob, mut agent) = (realm.person("bob").await?, Agent::new(&keyraft));
+    let demands = json!({ "id_token": { "acr": { "essential": true, "values": ["2"] } } }).to_string();
+    let page = agent.open(&shop.authorize(&[("claims", &demands)])?).await?;
+    let page = try_password(&mut agent, &page, "bob", &bob.password).await?;
+    assert_eq!(acr(&shop, &set_up(&mut agent, &page).await?.1).await?, "2");
     Ok(())
 }

@@ -195,6 +195,15 @@ enum Verdict<'a> {
     Ask(&'a Execution, Authenticator),
 }
 
+/// The executions of one flow that count for this person, in their order.
+#[derive(Default)]
+struct Steps<'a> {
+    required: Vec<&'a Execution>,
+    alternatives: Vec<&'a Execution>,
+    /// Whether a conditional sub-flow was left out.
+    is_off: bool,
+}
+
 struct Walk<'a, 'p> {
     flows: Flows<'a>,
     /// Where the walk began.
@@ -208,18 +217,7 @@ impl<'a> Walk<'a, '_> {
         if depth > MAX_DEPTH {
             return Err(Refusal::Broken(flow.alias.clone()));
         }
-        let mut required = Vec::new();
-        let mut alternatives = Vec::new();
-        let mut is_off = false;
-        for execution in sorted(flow).filter(|execution| !is_condition(execution)) {
-            match execution.requirement {
-                // A conditional sub-flow whose conditions do not hold is as if it were not there.
-                Requirement::Conditional if !self.is_on(execution)? => is_off = true,
-                Requirement::Required | Requirement::Conditional => required.push(execution),
-                Requirement::Alternative => alternatives.push(execution),
-                Requirement::Disabled => {}
-            }
-        }
+        let Steps { required, alternatives, is_off } = self.steps(flow)?;
         // Keycloak ignores alternatives beside required executions; so does every flow written for it.
         if !required.is_empty() {
             return self.all(&required, depth);
@@ -229,6 +227,20 @@ impl<'a> Walk<'a, '_> {
             return if is_off { Ok(Verdict::Attempted) } else { Err(Refusal::Broken(flow.alias.clone())) };
         }
         self.any(&alternatives, depth)
+    }
+
+    fn steps(&self, flow: &'a Flow) -> Result<Steps<'a>, Refusal> {
+        let mut steps = Steps::default();
+        for execution in sorted(flow).filter(|execution| !is_condition(execution)) {
+            match execution.requirement {
+                // A conditional sub-flow whose conditions do not hold is as if it were not there.
+                Requirement::Conditional if !self.is_on(execution)? => steps.is_off = true,
+                Requirement::Required | Requirement::Conditional => steps.required.push(execution),
+                Requirement::Alternative => steps.alternatives.push(execution),
+                Requirement::Disabled => {}
+            }
+        }
+        Ok(steps)
     }
 
     fn is_on(&self, execution: &'a Execution) -> Result<bool, Refusal> {
@@ -321,23 +333,27 @@ impl<'a> Walk<'a, '_> {
         }
     }
 
+    /// The executions that a walked flow was satisfied by. An alternative may have succeeded without any proof, by a
+    /// credential that has yet to be set up.
+    fn taken(&self, flow: &'a Flow, depth: usize) -> Result<Vec<&'a Execution>, Refusal> {
+        let Steps { required, mut alternatives, .. } = self.steps(flow)?;
+        if !required.is_empty() {
+            return Ok(required);
+        }
+        let succeeds = |way: &&'a Execution| matches!(self.execution(way, depth), Ok(Verdict::Success));
+        let first = alternatives.iter().copied().find(succeeds).map(|way| &way.id);
+        alternatives.retain(|way| first == Some(&way.id) || self.is_proven(way, depth));
+        Ok(alternatives)
+    }
+
     /// Adds what the executions of a walked flow leave to be done.
     fn owed(&self, flow: &'a Flow, depth: usize, owed: &mut Vec<Action>) -> Result<(), Refusal> {
-        let required =
-            |e: &&Execution| matches!(e.requirement, Requirement::Required | Requirement::Conditional);
-        // Alternatives count only where nothing is required, as when the flow is walked.
-        let has_required = sorted(flow).filter(|e| !is_condition(e)).any(|e| required(&e));
-        for execution in sorted(flow).filter(|execution| depth <= MAX_DEPTH && !is_condition(execution)) {
-            if has_required && !required(&execution) {
-                continue;
-            }
-            if !has_required && !self.is_proven(execution, depth) {
-                continue; // a way that was not taken
-            }
+        if depth > MAX_DEPTH {
+            return Ok(());
+        }
+        for execution in self.taken(flow, depth)? {
             if let Some(below) = execution.flow.as_ref().and_then(|id| self.flows.find(id)) {
-                if execution.requirement != Requirement::Conditional || self.conditions_hold(below)? {
-                    self.owed(below, depth + 1, owed)?;
-                }
+                self.owed(below, depth + 1, owed)?;
                 continue;
             }
             let Some(authenticator) = execution.authenticator.as_deref().and_then(Authenticator::parse)

@@ -226,10 +226,6 @@ impl Journey {
         if self.request.subject.as_deref().is_some_and(|subject| subject != user.user.id.as_str()) {
             return Ok(self.tell(Refused::LoginRequired).await);
         }
-        // Where the flow knows no levels the token says so; here it fell short.
-        if self.request.demands_level && self.level().is_some_and(|level| Some(level) < self.request.level) {
-            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "acrNotFulfilled")));
-        }
         match actions::due(self, &user).await? {
             Err(not_built) => return Ok(self.refuse(&Refusal::NotBuilt(not_built)).await),
             Ok(Some(action)) if self.request.silent => {
@@ -238,6 +234,10 @@ impl Journey {
             }
             Ok(Some(action)) => return Ok(self.go_to(action.alias())),
             Ok(None) => {}
+        }
+        // Where the flow knows no levels the token says so; here it fell short, even with what was set up.
+        if self.request.demands_level && self.level().is_some_and(|level| Some(level) < self.request.level) {
+            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "acrNotFulfilled")));
         }
         if let Some(link) = self.tab.link.clone().filter(|link| link.ends_here) {
             return self.end_here(&link).await;

@@ -5,6 +5,7 @@ use keyraft_core::Error;
 use super::{Journey, Next, facts};
 use crate::{
     auth_session::Door,
+    authenticate::prove,
     authenticator::Authenticator,
     flow::{self, Flows, Refusal, Step, levels},
 };
@@ -70,7 +71,9 @@ impl Journey {
     /// A first code was given while codes were set up: the flow, which would ask for one now, is told.
     pub(crate) async fn prove_codes(&mut self) -> Result<(), Error> {
         while let Ok(Next::Ask(execution, Authenticator::OtpForm)) = self.step().await? {
-            self.tab.proven.insert(execution.as_str().into(), "otp".to_owned());
+            // With its user: a proof that named nobody would count for any session that is put beside it.
+            let user = self.user.clone();
+            prove(self, &execution, user.as_ref(), "otp").await?;
         }
         Ok(())
     }
