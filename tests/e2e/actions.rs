@@ -32,7 +32,7 @@ pub(crate) async fn set_up(agent: &mut Agent, page: &Answer) -> Result<(String, 
     let secret = form.fields.iter().find(|(name, _)| name == "totpSecret").context("no secret")?.1.clone();
     let secret = base32(secret.as_bytes());
     form.fill("totp", &code_now(&secret));
-    form.fill("userLabel", "phone");
+    form.fill("userLabel", "tablet");
     form.fields.retain(|(name, _)| name != "cancel-aia");
     Ok((secret, agent.send(&form).await?))
 }
@@ -67,7 +67,7 @@ async fn codes_are_set_up_at_sign_in_and_asked_for_from_then_on() -> Result<()> 
     assert!(asked.form()?.has("otp"), "{}", asked.body);
     let credentials = keyraft.read(&realm.path(&format!("/users/{}/credentials", alice.id))).await?;
     let labels: Vec<_> = credentials.as_array().context("a list")?.iter().map(|c| &c["userLabel"]).collect();
-    assert!(labels.contains(&&json!("phone")), "{credentials}");
+    assert!(labels.contains(&&json!("tablet")), "{credentials}");
     assert!(!secret.is_empty());
     Ok(())
 }

@@ -144,3 +144,26 @@ async fn who_lacks_the_factor_of_a_level_sets_it_up_first() -> Result<()> {
     assert_eq!(acr(&shop, &set_up(&mut agent, &page).await?.1).await?, "2");
     Ok(())
 }
+
+#[tokio::test]
+async fn a_password_alone_adds_no_second_device() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = climbing(&keyraft, 600).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (adding, mut agent) = (shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?, Agent::new(&keyraft));
+
+    let page = agent.open(&adding).await?;
+    let fresh = try_password(&mut agent, &page, "alice", &alice.password).await?;
+    shop.code(&mut agent, &alice).await?;
+    let signed_in = agent.open(&adding).await?;
+
+    assert!(fresh.form()?.has("otp") && signed_in.form()?.has("otp"), "{}", signed_in.body);
+    let page = give_code(&mut agent, &signed_in, &alice).await?;
+    assert_eq!(acr(&shop, &set_up(&mut agent, &page).await?.1).await?, "2");
+    // A first device needs no other, and reaches no level.
+    let (bob, mut agent) = (realm.person("bob").await?, Agent::new(&keyraft));
+    shop.code(&mut agent, &bob).await?;
+    let page = agent.open(&adding).await?;
+    assert_eq!(acr(&shop, &set_up(&mut agent, &page).await?.1).await?, "1");
+    Ok(())
+}

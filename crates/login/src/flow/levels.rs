@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use keyraft_model::{AuthenticatorConfig, Execution, Flow};
 
-use super::{Facts, Flows, MAX_DEPTH, Progress, Walk, sorted};
+use super::{Facts, Flows, MAX_DEPTH, Progress, Walk, credential_of, sorted};
 use crate::authenticator::Condition;
 
 /// What a login knows of levels when it begins.
@@ -83,6 +83,35 @@ pub fn reached(flows: Flows<'_>, alias: &str, progress: &Progress, facts: &dyn F
     kept.map(|level| level.number).chain(passed).chain(levels.standing(&known)).max()
 }
 
+/// The level that somebody must have reached before he adds a credential of that kind.
+///
+/// It is the highest of those that he holds
+/// a credential for, up to the one that the new credential would reach. Else a password would be enough to make the
+/// second factor (CVE-2023-3597).
+pub fn to_set_up(flows: Flows<'_>, alias: &str, kind: &str, facts: &dyn Facts) -> Option<i64> {
+    let checked = credentials(flows, flows.find_by_alias(alias)?, None, 0);
+    let gained = checked.iter().filter(|(_, checked)| *checked == kind).map(|(level, _)| *level).max()?;
+    let held = checked.iter().filter(|(level, kind)| *level <= gained && facts.has_credential(kind));
+    held.map(|(level, _)| *level).max()
+}
+
+/// The kinds of credential that a flow checks, each with the level that it is checked for.
+fn credentials(flows: Flows<'_>, flow: &Flow, around: Option<i64>, depth: usize) -> Vec<(i64, &'static str)> {
+    let level = level_of(flows, flow).or(around);
+    let mut found = Vec::new();
+    for execution in sorted(flow).filter(|_| depth <= MAX_DEPTH) {
+        match execution.flow.as_ref().and_then(|id| flows.find(id)) {
+            Some(below) => found.extend(credentials(flows, below, level, depth + 1)),
+            None => found.extend(level.zip(execution.authenticator.as_deref().and_then(credential_of))),
+        }
+    }
+    found
+}
+
+fn level_of(flows: Flows<'_>, flow: &Flow) -> Option<i64> {
+    sorted(flow).find(|inner| is_level(inner)).map(|inner| Level::of(flows.config(inner)).number)
+}
+
 /// The levels that a flow knows.
 fn known(flows: Flows<'_>, flow: &Flow, depth: usize) -> Vec<Level> {
     let mut found = Vec::new();
@@ -125,7 +154,7 @@ impl<'a> Walk<'a, '_> {
                 return true;
             }
             if self.is_proven(execution, depth) {
-                passed.extend(self.level_of(below));
+                passed.extend(level_of(self.flows, below));
             }
         }
         false
@@ -136,14 +165,10 @@ impl<'a> Walk<'a, '_> {
         for execution in sorted(flow).filter(|_| depth <= MAX_DEPTH) {
             let below = execution.flow.as_ref().and_then(|id| self.flows.find(id));
             if let Some(below) = below.filter(|_| self.is_proven(execution, depth)) {
-                levels.extend(self.level_of(below));
+                levels.extend(level_of(self.flows, below));
                 levels.extend(self.passed(below, depth + 1));
             }
         }
         levels
-    }
-
-    fn level_of(&self, flow: &'a Flow) -> Option<i64> {
-        sorted(flow).find(|inner| is_level(inner)).map(|inner| Level::of(self.flows.config(inner)).number)
     }
 }

@@ -35,7 +35,21 @@ impl<'a> PersonFacts<'a> {
             reached: counts.map(reached_in).unwrap_or_default(),
             now_secs: journey.now.secs(),
         };
-        Self { journey, levels, missed: Cell::new(false) }
+        let mut facts = Self { journey, levels, missed: Cell::new(false) };
+        facts.levels.asked = facts.levels.asked.max(facts.level_of_action());
+        facts
+    }
+
+    /// The level that the action needs which the application asks for.
+    fn level_of_action(&self) -> Option<i64> {
+        let Journey { request, tab, browser, .. } = self.journey;
+        // Afterwards it stays for whoever climbed to it; a first set-up is no reason to climb.
+        let counts = tab.action_status.is_none() || tab.proven.values().any(|kind| kind == "otp");
+        if request.action.as_deref() != Some(Action::ConfigureTotp.alias()) || !counts {
+            return None;
+        }
+        let flows = Flows::new(&browser.realm.flows, &browser.realm.configs);
+        levels::to_set_up(flows, &self.journey.flow_alias(), "otp", self)
     }
 
     pub(super) fn missed_credentials(&self) -> bool {
