@@ -1,6 +1,8 @@
 //! Required actions: what a login asks of a person, and what an application may ask for.
 
-use anyhow::{Context as _, Result};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
 use http::Method;
 use keyraft_harness::{Agent, Answer, Person, base32, code_now};
 use serde_json::json;
@@ -163,5 +165,28 @@ async fn the_copy_of_a_finished_login_sets_no_password() -> Result<()> {
     thief.send(&form).await?;
 
     assert_eq!(shop.sign_in(&alice).await?.status, 200);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_action_that_is_asked_for_needs_a_recent_proof() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("recent", json!({ "passwordPolicy": "maxAuthAge(1)" })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let config = realm.path("/authentication/required-actions/CONFIGURE_TOTP/config");
+    keyraft.admin(Method::PUT, &config, Some(json!({ "config": { "max_auth_age": "1" } }))).await?;
+    let (mut agent, begun) = (Agent::new(&keyraft), Instant::now());
+    shop.code(&mut agent, &alice).await?;
+
+    for (action, field) in [("UPDATE_PASSWORD", "password-new"), ("CONFIGURE_TOTP", "totp")] {
+        let asked = [("kc_action", action)];
+        while !agent.open(&shop.authorize(&asked)?).await?.form()?.has("password") {
+            ensure!(begun.elapsed() < Duration::from_secs(20), "{action} never asks who it is");
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        assert!(enter(&mut agent, &shop, &alice, &asked).await?.form()?.has(field), "{action}");
+    }
+    let other = agent.open(&shop.authorize(&[("kc_action", "UPDATE_PROFILE")])?).await?;
+    assert!(other.form()?.has("firstName"), "{}", other.body);
     Ok(())
 }

@@ -153,9 +153,9 @@ impl PasswordPolicy {
         })
     }
 
-    /// Seconds since the last proof after which a password change asks for a new one; Keycloak's default 300.
-    pub fn max_auth_age_secs(&self) -> i64 {
-        self.setting("maxAuthAge").unwrap_or(300)
+    /// Seconds since the last proof after which a password change asks for a new one, where the policy says so.
+    pub fn max_auth_age_secs(&self) -> Option<i64> {
+        self.setting("maxAuthAge").filter(|secs| *secs >= 0)
     }
 
     /// How many recovery codes may be left before the person is warned.

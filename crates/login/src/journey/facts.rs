@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, collections::BTreeMap};
 
-use keyraft_core::required_actions::Action;
+use keyraft_core::{policies::password::PasswordPolicy, required_actions::Action};
 use keyraft_model::{AuthenticatorConfig, UnixMs};
 
 use super::Journey;
@@ -19,6 +19,9 @@ use crate::{
 
 /// The note of a session that says which levels of authentication it has reached, and when: Keycloak's name.
 pub(super) const LEVELS: &str = "loa-map";
+
+/// Keycloak's default of a required action's `max_auth_age`.
+const MAX_AUTH_AGE_SECS: i64 = 300;
 
 /// Facts of one journey. Notes when credentials were asked for and not read yet.
 pub(super) struct PersonFacts<'a> {
@@ -81,7 +84,19 @@ impl Journey {
     /// too long ago.
     pub(crate) fn needs_fresh_proof(&self) -> bool {
         let age = self.now.secs().saturating_sub(auth_time(self).secs());
-        self.request.force_login || self.request.max_age_secs.is_some_and(|max_age| age > max_age)
+        let mut limits = self.request.max_age_secs.into_iter().chain(self.max_age_of_action());
+        self.request.force_login || limits.any(|max_age| age > max_age)
+    }
+
+    /// How old a proof may be, in seconds, for the action that the application asks for: whoever finds a browser
+    /// signed in must not take the account over. For a new password the password policy comes first, as in Keycloak.
+    fn max_age_of_action(&self) -> Option<i64> {
+        let (realm, alias) = (&self.browser.realm, self.request.action.as_deref()?);
+        let action = realm.required_actions.iter().find(|known| known.enabled && known.alias == alias)?;
+        let policy =
+            realm.realm.password_policy.as_deref().filter(|_| alias == Action::UpdatePassword.alias());
+        let configured = action.config.get("max_auth_age").and_then(|secs| secs.parse().ok());
+        Some(PasswordPolicy::of(policy).max_auth_age_secs().or(configured).unwrap_or(MAX_AUTH_AGE_SECS))
     }
 }
 
