@@ -190,3 +190,23 @@ async fn an_action_that_is_asked_for_needs_a_recent_proof() -> Result<()> {
     assert!(other.form()?.has("firstName"), "{}", other.body);
     Ok(())
 }
+
+#[tokio::test]
+async fn the_code_of_a_set_up_signs_nobody_in() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("first", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let mut form = enter(&mut agent, &shop, &alice, &[("kc_action", "CONFIGURE_TOTP")]).await?.form()?;
+    form.fields.retain(|(name, _)| name != "cancel-aia");
+    let (_, secret) = form.fields.iter().find(|(name, _)| name == "totpSecret").context("no secret")?;
+    let code = code_now(&base32(secret.as_bytes()));
+    form.fill("totp", &code);
+    parameter(&agent.send(&form).await?.url, "code")?;
+
+    let again =
+        [("grant_type", "password"), ("username", "alice"), ("password", &alice.password), ("totp", &code)];
+
+    assert_eq!(shop.token(&again).await?.refusal(), (400, "invalid_grant"));
+    Ok(())
+}

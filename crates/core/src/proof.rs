@@ -233,12 +233,7 @@ impl Core {
             OtpKind::Totp => {
                 let now_secs = now.secs().unsigned_abs();
                 let Some(step) = otp.matched_step(&code, now_secs, window) else { return Ok(false) };
-                if realm.realm.otp_policy_code_reusable {
-                    return Ok(true);
-                }
-                let period = i64::try_from(otp.parameters().period).unwrap_or(30);
-                let lifespan = DurationMs::from_secs(period * (i64::from(window) * 2 + 2));
-                self.sessions.take_once(once(realm, user, credential, step), lifespan).await
+                self.take_otp_step(realm, user, credential, &otp, step).await
             }
             OtpKind::Hotp => {
                 let Some(counter) = otp.matched_counter(&code, window) else { return Ok(false) };
@@ -254,6 +249,28 @@ impl Core {
                 Ok(true)
             }
         }
+    }
+
+    /// Takes a time step of a TOTP credential; `false` where it was taken before and the realm allows no reuse (RFC 6238
+    /// section 5.2).
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn take_otp_step(
+        &self,
+        realm: &RealmView,
+        user: &UserRecord,
+        credential: &Credential,
+        otp: &Otp,
+        step: u64,
+    ) -> Result<bool, Error> {
+        if realm.realm.otp_policy_code_reusable {
+            return Ok(true);
+        }
+        let period = i64::try_from(otp.parameters().period).unwrap_or(30);
+        let steps = realm.realm.otp_policy_look_ahead_window.max(0).saturating_add(1).saturating_mul(2);
+        let lifespan = DurationMs::from_secs(period.saturating_mul(steps));
+        self.sessions.take_once(once(realm, user, credential, step), lifespan).await
     }
 
     async fn act_on(

@@ -91,6 +91,10 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
         credential_data: otp.credential_data(),
         ..Credential::default()
     };
+    if otp.parameters().sub_type == OtpKind::Totp {
+        // Whoever saw the first code typed must not sign in with it.
+        journey.core().take_otp_step(&realm, user, &credential, &otp, matched).await?;
+    }
     journey.core().add_credential(&realm, &user.user.id, &credential).await?;
     journey.credential_event("UPDATE_TOTP", None, &TOLD);
     if form.has("logout-sessions") {
