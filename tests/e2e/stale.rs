@@ -1,6 +1,7 @@
 //! Forms that are older than the login they belong to, and what a refusal says.
 
 use anyhow::{Context as _, Result};
+use http::Method;
 use keyraft_harness::{Agent, Answer};
 use serde_json::json;
 use url::Url;
@@ -97,6 +98,32 @@ async fn a_refusal_names_what_is_to_be_changed() -> Result<()> {
         let answer = shop.token(&form).await?;
         let said = answer.text("error_description")?.to_lowercase();
         assert!((400..500).contains(&answer.status) && said.contains(says), "{form:?}: {said}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_old_form_gets_nothing_that_its_client_has_since_ruled_out() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("since", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    for (name, change, status) in [
+        ("moved", json!({ "redirectUris": ["https://new.example/back"] }), 400),
+        ("pkce", json!({ "attributes": { "pkce.code.challenge.method": "S256" } }), 0),
+        (
+            "level",
+            json!({ "attributes": { "acr.loa.map": r#"{"gold":2}"#, "minimum.acr.value": "gold" } }),
+            0,
+        ),
+    ] {
+        let (shop, mut agent) = (Shop::open(&realm, name).await?, Agent::new(&keyraft));
+        let page = agent.open(&shop.authorize(&[])?).await?;
+
+        keyraft.admin(Method::PUT, &realm.path(&format!("/clients/{}", shop.uuid)), Some(change)).await?;
+        let answer = try_password(&mut agent, &page, "alice", &alice.password).await?;
+
+        assert_eq!(answer.status, status, "{name}: {}", answer.url);
+        assert!(parameter(&answer.url, "code").is_err(), "{name}: {}", answer.url);
     }
     Ok(())
 }

@@ -109,7 +109,7 @@ pub(crate) fn wanted(
         request.claims.as_deref().and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     let claim = claims.id_token.acr.unwrap_or_default();
     let mut names: Vec<String> = claim.value.into_iter().chain(claim.values).collect();
-    let least = client.attribute("minimum.acr.value").and_then(|name| known.level(name));
+    let least = minimum(realm, client);
     let is_essential = claim.essential && !names.is_empty();
     // What nobody knows cannot be demanded, nor can less than the client's own minimum.
     let is_possible = |name: &String| known.level(name).is_some_and(|level| Some(level) >= least);
@@ -126,6 +126,11 @@ pub(crate) fn wanted(
     }
     let asked = names.iter().map(|name| known.level(name).unwrap_or(0)).min();
     Ok(Wanted { level: asked.max(least), is_essential, names })
+}
+
+/// The level of the client's `minimum.acr.value`.
+pub(crate) fn minimum(realm: &Realm, client: &Client) -> Option<i64> {
+    client.attribute("minimum.acr.value").and_then(|name| Names::of(realm, client).level(name))
 }
 
 /// What tokens say about how somebody signed in. Where the flow knows no levels, a proof is level 1 and a session that

@@ -1,7 +1,7 @@
 //! What an authorization request asked for, from the request to its answer.
 //!
-//! Login carries it sealed and unread. It holds what was proven at the gates, so that nothing of it has to be
-//! looked up again on the way back.
+//! Login carries it sealed and unread. It holds what passed the gates. A link that carries it does not grow old, so
+//! what protects the client is asked again on the way back.
 
 use keyraft_cluster::command::{Challenge, Hash};
 use keyraft_cluster::session::Notes;
@@ -12,10 +12,10 @@ use keyraft_wire::oauth::pkce::Method;
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType};
 use serde::{Deserialize, Serialize};
 
-use super::gates::Passed;
+use super::gates::{self, Passed};
 use super::respond::Answer;
-use crate::notes;
 use crate::tokens::GrantedScopes;
+use crate::{acr, notes};
 
 /// A request on its way through login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -146,6 +146,25 @@ impl Continuation {
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         // What a release before this one sealed says nothing of a key.
         postcard::from_bytes(bytes).or_else(|_| postcard::from_bytes(&[bytes, &[0]].concat())).ok()
+    }
+
+    /// Whether an application's request stands behind it, not a device or a page of ours.
+    fn is_asked(&self) -> bool {
+        let is_to_page = self.challenge == Some(Bound(None)) && self.wanted == Wanted(Wanted::CODE);
+        self.device.is_none() && !(is_to_page && self.state.is_none())
+    }
+
+    /// Whether the client has given its redirect URI up since: that address may be somebody else's by now.
+    pub fn leads_astray(&self, browser: &Browser) -> bool {
+        let base = browser.origin.realm_base(&browser.realm.realm);
+        self.is_asked() && !gates::is_redirect_uri(&browser.client.client, base, &self.redirect_uri)
+    }
+
+    /// Whether the client has come to need PKCE or a level of authentication that were not asked for then.
+    pub fn asks_too_little(&self, browser: &Browser, request: &LoginRequest) -> bool {
+        let Browser { realm, client, .. } = browser;
+        let lacks_pkce = self.challenge.is_none() && gates::required_method(realm, client).is_some();
+        self.is_asked() && (lacks_pkce || request.level < acr::minimum(&realm.realm, &client.client))
     }
 
     /// The redirect URI as the token request must repeat it.

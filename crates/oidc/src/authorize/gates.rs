@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 
 use http::StatusCode;
-use keyraft_core::{ClientView, Error};
+use keyraft_core::{ClientView, Error, RealmView};
 use keyraft_model::Client;
 use keyraft_wire::oauth::authorization_request::Unreadable;
 use keyraft_wire::oauth::pkce::{self, Method};
@@ -331,6 +331,14 @@ fn resource(view: &View<'_>) -> Result<(), Shut> {
     }
 }
 
+/// The `code_challenge_method` that a client has to use, by its settings or the realm's policies.
+pub(super) fn required_method<'a>(realm: &RealmView, client: &'a ClientView) -> Option<&'a str> {
+    match client.client.attribute("pkce.code.challenge.method") {
+        None if protection::demands(realm, client).pkce => Some("S256"),
+        configured => configured,
+    }
+}
+
 /// PKCE (RFC 7636): what the client must send, and whether it did.
 ///
 /// # Errors
@@ -341,10 +349,7 @@ pub(crate) fn proof(
     client: &ClientView,
     request: &AuthorizationRequest,
 ) -> Result<Method, Shut> {
-    let required = match client.client.attribute("pkce.code.challenge.method") {
-        None if protection::demands(&asked.realm, client).pkce => Some("S256"),
-        configured => configured,
-    };
+    let required = required_method(&asked.realm, client);
     let challenge = request.code_challenge.as_deref();
     let sent = request.code_challenge_method.as_deref();
     if let Some(required) = required {

@@ -47,6 +47,9 @@ impl Protocol for OpenIdConnect {
         if asked.device.is_none() && gates::flow_that_is_off(client, asked.kind()).is_some() {
             return Err(Refused::NotAllowed);
         }
+        if asked.leads_astray(browser) || asked.asks_too_little(browser, request) {
+            return Err(Refused::Expired);
+        }
         let (secret, hash) = code::new(sid, &client.id);
         let acr = acr::reached(realm, client, &asked.acr, finished);
         let challenge = asked.challenge();
@@ -122,6 +125,10 @@ impl Protocol for OpenIdConnect {
         };
         if let Some(code) = asked.device {
             return device::refuse(&self.core, browser, code, why).map(|page| to_page(browser, page)).boxed();
+        }
+        if asked.leads_astray(browser) {
+            let sentence = Sentence::about("invalidParameterMessage", "redirect_uri");
+            return ready(pages::error(&asked_again(browser), &Fields::default(), sentence)).boxed();
         }
         let (code, description) = match why {
             Refused::LoginRequired => (ErrorCode::LoginRequired, None),
