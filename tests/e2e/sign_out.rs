@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::{
     keyraft,
-    shop::{Shop, parameter},
+    shop::{Shop, claims, parameter},
 };
 
 #[tokio::test]
@@ -101,5 +101,21 @@ async fn a_signed_out_browser_is_sent_back_only_to_an_address_of_the_client() ->
 
     assert_eq!(good.url.as_str(), "http://127.0.0.1:9/bye?state=s1");
     assert_eq!((bad.status, bad.url.as_str().starts_with(keyraft.url())), (400, true));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_realm_that_revokes_all_before_now_revokes_its_cookies() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("revoked", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
+    let issued = claims(tokens.text("id_token")?)?["iat"].as_i64();
+
+    realm.change(json!({ "notBefore": issued.map(|secs| secs + 1) })).await?;
+
+    let silent = agent.open(&shop.authorize(&[("prompt", "none")])?).await?;
+    assert_eq!(parameter(&silent.url, "error")?, "login_required");
     Ok(())
 }

@@ -73,7 +73,7 @@ pub async fn find(
         return Ok(None);
     };
     let view = core.sessions.view_of(&claims.sid, Kind::Online).await?;
-    if view.now().secs() >= claims.exp {
+    if view.now().secs() >= claims.exp || claims.iat < realm.realm.not_before {
         return Ok(None);
     }
     let session = keyraft_core::sessions::find_in(&view, realm, &claims.sid, Kind::Online)
