@@ -1,12 +1,15 @@
 //! The end of a session, from every side.
 
-use anyhow::Result;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
 use http::Method;
-use keyraft_harness::Agent;
+use keyraft_harness::{Agent, App};
 use serde_json::json;
 
 use crate::{
     keyraft,
+    login::try_password,
     shop::{Shop, claims, parameter},
 };
 
@@ -117,5 +120,38 @@ async fn a_realm_that_revokes_all_before_now_revokes_its_cookies() -> Result<()>
 
     let silent = agent.open(&shop.authorize(&[("prompt", "none")])?).await?;
     assert_eq!(parameter(&silent.url, "error")?, "login_required");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_new_password_that_ends_other_sessions_is_told_by_the_subject_that_each_client_knows() -> Result<()>
+{
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("others", json!({})).await?;
+    let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
+    let client = json!({
+        "attributes": { "backchannel.logout.url": format!("{}/backchannel-logout", ear.url) },
+        "protocolMappers": [{
+            "name": "pairwise", "protocol": "openid-connect", "protocolMapper": "oidc-sha256-pairwise-sub-mapper",
+            "config": { "pairwiseSubAlgorithmSalt": "salt" },
+        }],
+    });
+    let (shop, mut agent) = (Shop::open_with(&realm, "shop", client).await?, Agent::new(&keyraft));
+    let elsewhere = claims(shop.sign_in(&alice).await?.text("id_token")?)?;
+
+    let page = agent.open(&shop.authorize(&[("kc_action", "UPDATE_PASSWORD")])?).await?;
+    let mut form = try_password(&mut agent, &page, "alice", &alice.password).await?.form()?;
+    let fields =
+        [("password-new", "new walks"), ("password-confirm", "new walks"), ("logout-sessions", "on")];
+    form.fields = fields.map(|(name, text)| (name.to_owned(), text.to_owned())).into();
+    agent.send(&form).await?;
+
+    let begun = Instant::now();
+    while ear.told().is_empty() {
+        ensure!(begun.elapsed() < Duration::from_secs(20), "nobody is told");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    assert_eq!(claims(&ear.told()[0])?["sub"], elsewhere["sub"]);
+    assert_ne!(elsewhere["sub"], alice.id);
     Ok(())
 }

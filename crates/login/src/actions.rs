@@ -197,7 +197,7 @@ pub(crate) async fn end_others(journey: &Journey, user: &UserRecord) -> Result<(
         let view = sessions.view_of_user(realm, &user.user.id, kind).await?;
         for session in view.sessions_of_user(realm, &user.user.id, kind) {
             if Some(&session.sid) != own.as_ref() {
-                sessions.end(&session.sid, kind).await?;
+                journey.login.parts().protocol.end(&journey.browser, &session.sid, kind).await?;
             }
         }
     }

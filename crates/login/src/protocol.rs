@@ -10,9 +10,9 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::{NewClientSession, NewCode},
-    session::{Notes, UserSession},
+    session::{Kind, Notes, UserSession},
 };
-use keyraft_core::{ClientView, RealmView, UserRecord};
+use keyraft_core::{ClientView, Error, RealmView, UserRecord};
 use keyraft_model::{InvitationId, ScopeId, UnixMs};
 use keyraft_web::{CookieJar, RequestOrigin, extract::Locales};
 use serde::{Deserialize, Serialize};
@@ -146,6 +146,9 @@ pub trait Protocol: Send + Sync {
         finished: &'a Finished,
         granted: Granted<'a>,
     ) -> BoxFuture<'a, (Response, Told)>;
+
+    /// Ends a session of the browser's realm, and has those of its applications told that want to be.
+    fn end<'a>(&'a self, browser: &'a Browser, sid: &'a str, kind: Kind) -> BoxFuture<'a, Result<(), Error>>;
 
     /// The answer that tells the client why there is no outcome.
     fn refuse<'a>(

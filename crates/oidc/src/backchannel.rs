@@ -16,6 +16,7 @@ use keyraft_crypto::random;
 use keyraft_model::{ClientUuid, DurationMs, UnixMs, UserId};
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
+use crate::mappers::subject;
 use crate::tokens::{Use, sign};
 
 /// How long a logout token lives.
@@ -220,7 +221,7 @@ fn logout_token(
         jti: Some(random::uuid().into()),
         iss: Some(notice.issuer.as_str().into()),
         aud: vec![settings.client_id.as_str().into()],
-        sub: Some(notice.user.as_str().into()),
+        sub: Some(subject::at_client(realm, &notice.issuer, client, &notice.user).into()),
         typ: Some("Logout".into()),
         sid: names_session.then(|| notice.sid.as_str().into()),
         events: Some(events),

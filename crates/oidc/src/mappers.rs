@@ -10,6 +10,7 @@ mod compile;
 mod convert;
 pub(crate) mod organizations;
 mod roles;
+pub(crate) mod subject;
 mod user;
 
 use keyraft_core::{UserRecord, mappers::pairwise};
@@ -194,7 +195,7 @@ impl Mapper {
             Source::Amr => claims.other.put("amr", Claim::List(Vec::new())),
             Source::Sub => claims.sub = Some(record.user.id.as_str().into()),
             Source::PairwiseSub { salt, list } => {
-                let sector = context.sector(list.as_deref());
+                let sector = subject::sector(&context.client.client, context.base_url, list.as_deref());
                 let sub = pairwise::subject(&sector, record.user.id.as_str(), salt);
                 claims.sub = Some(sub.into());
             }

@@ -23,7 +23,7 @@ use crate::asked::Asked;
 use crate::pages::{self, Sentence};
 use crate::tokens::front_channel::{self, FrontTokens, Wanted};
 use crate::tokens::{GrantedScopes, Plans, Sources};
-use crate::{acr, code, device, notes};
+use crate::{acr, backchannel, code, device, notes};
 
 /// The protocol that login answers for.
 #[derive(Debug)]
@@ -110,6 +110,14 @@ impl Protocol for OpenIdConnect {
                 }
             }
             (self.respond_sealed(browser, request, answer).await, told)
+        }
+        .boxed()
+    }
+
+    fn end<'a>(&'a self, browser: &'a Browser, sid: &'a str, kind: Kind) -> BoxFuture<'a, Result<(), Error>> {
+        async move {
+            let issuer = browser.origin.issuer(&browser.realm.realm);
+            backchannel::end(&self.core, (&browser.realm, &issuer), (sid, kind), None).await.map(drop)
         }
         .boxed()
     }

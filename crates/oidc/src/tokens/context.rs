@@ -1,7 +1,7 @@
 //! Everything a token is made of.
 
 use keyraft_cluster::session::Notes;
-use keyraft_core::{ClientView, RealmView, UserRecord, mappers::pairwise};
+use keyraft_core::{ClientView, RealmView, UserRecord};
 use keyraft_model::{Organization, UnixMs};
 use keyraft_wire::oauth::{RedirectUris, redirect_uri};
 use keyraft_wire::oidc::claim_order;
@@ -44,14 +44,6 @@ pub struct TokenContext<'a> {
 }
 
 impl<'a> TokenContext<'a> {
-    /// The sector that the client is of, for pairwise subjects. One that its redirect URIs no longer tell is a sector of
-    /// the client's own: nobody else's subjects are the same.
-    pub fn sector(&self, list: Option<&str>) -> String {
-        let client = &self.client.client;
-        let root = redirect_uri::resolve_root_url(client.root_url.as_deref(), self.base_url);
-        pairwise::sector(list, client, &root).unwrap_or_else(|_| client.client_id.clone())
-    }
-
     /// The origins whose scripts may call the client's endpoints.
     pub fn web_origins(&self) -> Vec<Text<'a>> {
         web_origins(self.client, self.base_url)
