@@ -66,7 +66,7 @@ impl CookieJar {
     pub fn read(headers: &HeaderMap, origin: &RequestOrigin, realm: &Realm) -> Self {
         let path = format!("{}/", origin.realm_path(realm));
         Self {
-            came: pairs(headers),
+            came: pairs(headers).map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             secure: origin.https,
             realm: in_name(&realm.realm),
             path,
@@ -175,11 +175,15 @@ impl std::fmt::Debug for CookieJar {
     }
 }
 
-fn pairs(headers: &HeaderMap) -> Vec<(String, String)> {
-    let lines = headers.get_all(header::COOKIE).iter().filter_map(|line| line.to_str().ok());
-    let pairs = lines.flat_map(|line| line.split(';')).filter_map(|pair| pair.trim().split_once('='));
-    let owned = pairs.map(|(name, value)| (name.trim().to_owned(), unquoted(value.trim()).to_owned()));
-    owned.take(MAX_COOKIES).collect()
+/// Names and values of a request's cookies. One that is not ASCII, which any site of the domain may set, costs no other.
+pub(crate) fn pairs(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
+    let pairs = headers
+        .get_all(header::COOKIE)
+        .into_iter()
+        .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+    let pairs = pairs.filter_map(|pair| str::from_utf8(pair).ok()?.split_once('='));
+    // Not Unicode's blanks: behind one, a neighbour could set a name that browsers keep for this host.
+    pairs.map(|(name, value)| (name.trim_ascii(), unquoted(value.trim_ascii()))).take(MAX_COOKIES)
 }
 
 fn unquoted(value: &str) -> &str {
@@ -266,6 +270,15 @@ mod tests {
     fn a_name_that_arrives_twice_counts_as_absent() {
         let jar = jar(true, "KEYCLOAK_SESSION=a; x=y; KEYCLOAK_SESSION=a");
         assert_eq!(jar.get(STATUS), None);
+    }
+
+    #[test]
+    fn a_cookie_that_is_not_ascii_costs_no_other_and_passes_for_none() {
+        let line = HeaderValue::from_bytes(b"old=Z\xfcrich; a=1; city=Z\xc3\xbcrich; \xc2\xa0a=2")
+            .expect("a header");
+        let headers = [(header::COOKIE, line)].into_iter().collect();
+
+        assert_eq!(pairs(&headers).collect::<Vec<_>>(), [("a", "1"), ("city", "Zürich"), ("\u{a0}a", "2")]);
     }
 
     #[test]

@@ -53,8 +53,6 @@ impl<S: Send + Sync> FromRequestParts<S> for Locales {
 }
 
 fn cookie(headers: &HeaderMap) -> Option<String> {
-    let lines = headers.get_all(http::header::COOKIE).iter().filter_map(|line| line.to_str().ok());
-    let mut pairs = lines.flat_map(|line| line.split(';')).filter_map(|pair| pair.trim().split_once('='));
-    let (_, value) = pairs.find(|(name, _)| *name == crate::cookies::LOCALE.name)?;
-    Some(value.trim_matches('"').to_owned())
+    let (_, value) = crate::cookies::pairs(headers).find(|(name, _)| *name == crate::cookies::LOCALE.name)?;
+    Some(value.to_owned())
 }
