@@ -330,3 +330,16 @@ async fn many_fields_of_many_values_cost_no_fault() -> Result<()> {
     assert!(page.status < 500, "{}", page.status);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_request_that_no_form_can_carry_is_refused_before_anybody_types() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("large", json!({})).await?;
+    let (shop, long) = (Shop::open(&realm, "shop").await?, "x".repeat(2_500));
+
+    let page = Agent::new(&keyraft).open(&shop.authorize(&[("state", &long), ("nonce", &long)])?).await?;
+
+    assert_eq!(page.status, 400);
+    assert!(page.body.contains("shorten its state and nonce"), "{}", page.body);
+    Ok(())
+}

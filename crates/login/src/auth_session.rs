@@ -19,6 +19,15 @@ use crate::{flow::Progress, protocol::LoginRequest};
 /// A request larger than this does not fit into the URLs of forms.
 pub const MAX_CLIENT_DATA: usize = 6 * 1024;
 
+/// Bytes that layout and seal add to a part, at most.
+const SEAL: usize = 64;
+
+/// Bytes of a typed name that a tab keeps, to show it again: proxies refuse long cookies.
+const MAX_ATTEMPTED: usize = 96;
+
+/// Bytes that a tab has more once its user is known: his id behind its length, and the digest of his credentials.
+const OF_USER: usize = 1 + 36 + 8;
+
 /// The layout of both parts; another one is refused, as if it were broken.
 const VERSION: u8 = 5;
 
@@ -150,7 +159,12 @@ impl Sealing {
 
     /// Seals a tab's progress into its cookie.
     pub fn seal_tab(&self, place: Place<'_>, at: TabPlace<'_>, tab: &Tab) -> Option<String> {
-        Some(encoding::base64url(&self.seal(&tab_aad(place, at), tab)?))
+        let mut tab = tab.clone();
+        tab.attempted.truncate(tab.attempted.floor_char_boundary(MAX_ATTEMPTED));
+        // As long for a name that nobody has: the cookie's length must not tell who has an account.
+        let of_user = tab.user.as_ref().map_or(0, |id| 1 + id.as_str().len()) + tab.credentials.len();
+        let padding = vec![0_u8; OF_USER.saturating_sub(of_user)];
+        Some(encoding::base64url(&self.seal(&tab_aad(place, at), &(tab, padding))?))
     }
 
     /// Opens a tab's cookie; `None` when it is foreign, broken or void.
@@ -199,6 +213,12 @@ impl Sealing {
         let sealed: Sealed<T> = postcard::from_bytes(&plain).ok()?;
         (sealed.version == VERSION).then_some(sealed.value)
     }
+}
+
+/// Whether a request is small enough for [`Sealing::seal_request`].
+pub fn fits(request: &LoginRequest) -> bool {
+    let size = postcard::serialize_with_flavor(request, postcard::ser_flavors::Size::default());
+    size.is_ok_and(|size| size + SEAL <= MAX_CLIENT_DATA / 4 * 3)
 }
 
 /// A fresh tab id: 11 characters, as Keycloak's.
@@ -301,12 +321,35 @@ mod tests {
     }
 
     #[test]
+    fn the_largest_request_that_fits_is_sealed() {
+        let realm = RealmId::from("r");
+        let mut requests =
+            (0..MAX_CLIENT_DATA).rev().map(|size| LoginRequest { continuation: vec![7; size], ..request() });
+        let largest = requests.find(fits).expect("an empty one fits");
+
+        assert!(sealing().seal_request(Place { realm: &realm, client_id: "shop" }, &largest).is_some());
+    }
+
+    #[test]
+    fn a_tab_is_as_long_for_a_name_that_nobody_has() {
+        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let length = |tab| {
+            sealing.seal_tab(Place { realm: &realm, client_id: "shop" }, AT, &tab).expect("small").len()
+        };
+
+        for id in ["7", "6e8bc430-9c3a-11d9-9669-0800200c9a66"] {
+            let known = Tab { user: Some(id.into()), credentials: vec![255; 8], ..Tab::default() };
+            assert_eq!(length(known), length(Tab::default()), "{id}");
+        }
+    }
+
+    #[test]
     fn a_full_tab_cookie_stays_small() {
         let realm = RealmId::from("0b7f9e5e-4e5f-4f7c-8e0a-5d7a1e1f0a11");
         let id = "6e8bc430-9c3a-11d9-9669-0800200c9a66";
         let tab = Tab {
             user: Some(id.into()),
-            attempted: "alice@example.com".into(),
+            attempted: "ä".repeat(3_000),
             credentials: vec![0; 8],
             proven: [(FlowId::from(id), "password".to_owned())].into(),
             ..Tab::default()

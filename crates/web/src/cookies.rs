@@ -84,14 +84,12 @@ impl CookieJar {
         self.only(&self.name(cookie, part))
     }
 
-    /// The parts of all cookies of a family that came, each once.
+    /// The parts of all cookies of a family that came, each once; browsers send the oldest first (RFC 6265 section 5.4).
     pub fn parts(&self, cookie: Cookie) -> Vec<String> {
         let prefix = format!("{}.", self.name(cookie, ""));
         let parts = self.came.iter().filter_map(|(name, _)| name.strip_prefix(&prefix));
-        let mut parts: Vec<_> = parts.map(str::to_owned).collect();
-        parts.sort();
-        parts.dedup();
-        parts
+        let mut seen = std::collections::BTreeSet::new();
+        parts.filter(|part| seen.insert(*part)).map(str::to_owned).collect()
     }
 
     /// Sets a cookie. A value that is no cookie text is not sent and said so in the log.
@@ -282,9 +280,9 @@ mod tests {
     }
 
     #[test]
-    fn a_family_lists_its_parts() {
+    fn a_family_lists_its_parts_as_they_came() {
         let jar = jar(false, "keyraft-session.shop%20%26%20co.t2=b; keyraft-session.shop%20%26%20co.t1=a");
-        assert_eq!(jar.parts(SESSION), ["t1", "t2"]);
+        assert_eq!(jar.parts(SESSION), ["t2", "t1"]);
         assert_eq!(jar.get_part(SESSION, "t2"), Some("b"));
         assert_eq!(jar.get(SESSION), None);
     }

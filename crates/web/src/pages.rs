@@ -102,6 +102,7 @@ pub fn advice<'a>(t: &'a Messages, key: &str, argument: &str) -> Option<Cow<'a, 
         ("invalidRequestMessage", parameter) if !parameter.is_empty() => {
             return Some(t.with("parameterUnreadable", &[parameter]));
         }
+        ("requestTooLargeMessage", _) => "askForLess",
         ("clientNotFoundMessage", _) => "applicationUnknown",
         ("clientDisabledMessage" | "wrongClientProtocolMessage" | "bearerOnlyMessage", _) => {
             "applicationCannot"

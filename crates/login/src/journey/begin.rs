@@ -48,6 +48,10 @@ impl Journey {
             browser.cookies.get(BROWSER).map_or_else(auth_session::new_browser_id, str::to_owned);
         let made = Self::new(login, browser, request, browser_id, auth_session::new_tab_id()).await;
         let mut journey = made.map_err(|(browser, error)| Box::new(view::unavailable(&browser, &error)))?;
+        if !journey.request.silent && !auth_session::fits(&journey.request) {
+            journey.event("LOGIN_ERROR", Some("invalid_request"), &[]);
+            return Err(Box::new(view::error(&journey, StatusCode::BAD_REQUEST, "requestTooLargeMessage")));
+        }
         journey.keep_browser();
         Ok(journey)
     }

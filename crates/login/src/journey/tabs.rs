@@ -46,7 +46,6 @@ impl Journey {
         };
         let others: Vec<_> =
             self.browser.cookies.parts(TAB).into_iter().filter(|part| *part != self.tab_id).collect();
-        // Cookies say nothing of their age without being opened for their client; the list is short.
         for old in others.iter().take((others.len() + 1).saturating_sub(MAX_TABS)) {
             self.browser.cookies.clear_part(TAB, old);
         }
