@@ -6,7 +6,7 @@ use keyraft_harness::{Agent, Answer, Realm};
 use serde_json::{Value, json};
 
 use crate::{
-    keyraft,
+    flows, keyraft,
     shop::{Shop, parameter, reply},
 };
 
@@ -241,5 +241,83 @@ async fn a_realm_that_wants_pkce_or_no_flow_of_a_client_is_obeyed() -> Result<()
     form.fill("password", &alice.password);
     let end = agent.send(&form).await?;
     assert!(parameter(&end.url, "code").is_err(), "{}", end.url);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_client_proves_itself_only_in_a_way_that_the_realm_runs() -> Result<()> {
+    let keyraft = keyraft().await?;
+    for (name, secret, assertion, status) in [
+        ("both", "ALTERNATIVE", "ALTERNATIVE", 200),
+        ("off", "DISABLED", "ALTERNATIVE", 401),
+        ("other", "ALTERNATIVE", "REQUIRED", 401),
+        ("first", "REQUIRED", "REQUIRED", 200),
+    ] {
+        let steps = vec![flows::step("client-secret", secret), flows::step("client-jwt", assertion)];
+        let mut ways = flows::flow("ways", true, steps);
+        ways["providerId"] = json!("client-flow");
+        let realm = keyraft
+            .realm(name, json!({ "authenticationFlows": [ways], "clientAuthenticationFlow": "ways" }))
+            .await?;
+
+        let answer = Shop::open(&realm, "shop").await?.token(&[("grant_type", "client_credentials")]).await?;
+
+        assert_eq!(answer.status, status, "{name}: {}", answer.body);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_password_that_has_expired_gets_no_tokens() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm =
+        keyraft.realm("expired", json!({ "passwordPolicy": "forceExpiredPasswordChange(1)" })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    assert_eq!(direct(&shop, "alice", &alice.password).await?.status, 200);
+
+    let old = json!({
+        "type": "password", "createdDate": 1_500_000_000_000_i64,
+        "credentialData": r#"{"hashIterations":1000,"algorithm":"pbkdf2-sha256"}"#,
+        "secretData": r#"{"value":"rRJAQE2j8h3VGDvqWvFl+AU3Qt45kILErB0OBZ36g0Y=","salt":"c3Nzc3Nzc3Nzc3Nzc3Nzcw=="}"#,
+    });
+    realm.person_with("bob", json!({ "credentials": [old] })).await?;
+
+    let refused = direct(&shop, "bob", "walks").await?;
+    assert_eq!(refused.text("error_description")?, "Account is not fully set up");
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_token_endpoint_names_what_is_not_built_in_events_alone() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let bcrypt = json!({
+        "type": "password", "credentialData": r#"{"algorithm":"bcrypt","hashIterations":10}"#,
+        "secretData": r#"{"value":"c2Vl","salt":""}"#,
+    });
+    let users = json!([
+        { "username": "alice", "enabled": true, "credentials": [bcrypt] },
+        { "username": "bob", "enabled": true, "requiredActions": ["webauthn-register"],
+          "credentials": [{ "type": "password", "value": "walks" }] },
+    ]);
+    let cards = flows::flow("cards", true, vec![flows::step("direct-grant-auth-x509-username", "REQUIRED")]);
+    let realm = keyraft
+        .realm("named", json!({ "eventsEnabled": true, "users": users, "authenticationFlows": [cards] }))
+        .await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let bank = Shop::open_with(&realm, "bank", json!({ "clientAuthenticatorType": "client-x509" })).await?;
+    let nobody = direct(&shop, "nobody", "walks").await?;
+
+    assert_eq!(direct(&shop, "alice", "walks").await?.body, nobody.body);
+    assert_eq!(direct(&shop, "bob", "walks").await?.status, 400);
+    assert_eq!(direct(&bank, "bob", "walks").await?.refusal(), (401, "invalid_client"));
+    realm.change(json!({ "directGrantFlow": "cards" })).await?;
+    assert_eq!(direct(&shop, "bob", "walks").await?.body, nobody.body);
+
+    let events = keyraft.read(&realm.path("/events")).await?.to_string();
+    for name in
+        ["credential_not_supported", "webauthn-register", "client-x509", "direct-grant-auth-x509-username"]
+    {
+        assert!(events.contains(name), "{name}: {events}");
+    }
     Ok(())
 }

@@ -16,7 +16,6 @@ use keyraft_cluster::session::Kind;
 use keyraft_core::{
     Error, UserRecord, policies::password::PasswordPolicy, required_actions::Action, user_profile::Fault,
 };
-use keyraft_model::DurationMs;
 use keyraft_web::Fields;
 
 use crate::{auth_session::Door, journey::Journey, view::Notice};
@@ -77,7 +76,7 @@ pub(crate) async fn due(
     user: &UserRecord,
 ) -> Result<Result<Option<Action>, String>, Error> {
     journey.load_credentials().await?;
-    let names = names_due(journey, user).await?;
+    let names = names_due(journey, user);
     let mut enabled: Vec<_> =
         journey.browser.realm.required_actions.iter().filter(|action| action.enabled).collect();
     enabled.sort_by_key(|action| action.priority);
@@ -87,7 +86,7 @@ pub(crate) async fn due(
     Ok(Action::parse(&first.alias).map(Some).ok_or_else(|| first.alias.clone()))
 }
 
-async fn names_due(journey: &Journey, user: &UserRecord) -> Result<BTreeSet<String>, Error> {
+fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
     let realm = &journey.browser.realm.realm;
     let mut names: BTreeSet<String> = user.user.required_actions.iter().cloned().collect();
     names.extend(journey.tab.owed.iter().cloned());
@@ -101,7 +100,8 @@ async fn names_due(journey: &Journey, user: &UserRecord) -> Result<BTreeSet<Stri
     if !update_profile::faults(journey, user).is_empty() {
         names.insert("VERIFY_PROFILE".into());
     }
-    if is_password_expired(journey, user).await? {
+    let credentials = journey.credentials.as_deref().unwrap_or_default();
+    if PasswordPolicy::of(realm.password_policy.as_deref()).has_expired(credentials, journey.now) {
         names.insert("UPDATE_PASSWORD".into());
     }
     if let Some(asked) = &journey.request.action
@@ -114,18 +114,7 @@ async fn names_due(journey: &Journey, user: &UserRecord) -> Result<BTreeSet<Stri
         // As in Keycloak: who has no address is not kept out for it.
         names.remove("VERIFY_EMAIL");
     }
-    Ok(names)
-}
-
-/// Policy `forceExpiredPasswordChange`.
-async fn is_password_expired(journey: &Journey, user: &UserRecord) -> Result<bool, Error> {
-    let realm = &journey.browser.realm.realm;
-    let policy = PasswordPolicy::of(realm.password_policy.as_deref());
-    let Some(days) = policy.expires_after_days() else { return Ok(false) };
-    let credentials = journey.core().credentials(&realm.id, &user.user.id).await?;
-    let stored = credentials.iter().find(|credential| credential.kind == "password");
-    let lifespan = DurationMs::from_secs(days.saturating_mul(86_400));
-    Ok(stored.is_some_and(|stored| journey.now.since(keyraft_model::UnixMs(stored.created_date)) > lifespan))
+    names
 }
 
 /// Takes the form of an action that is due.

@@ -4,6 +4,7 @@
 //! that is unknown, disabled or badly named hears the same as any other stranger.
 
 mod assertion;
+mod flow;
 mod secret;
 
 use std::sync::Arc;
@@ -29,6 +30,9 @@ pub enum ClientAuthError {
     /// The client is disabled; the caller hears what he hears of one that is not there.
     #[error("client is disabled")]
     Disabled,
+    /// The client proves itself in a way that this release does not have, or the realm's flow does not run.
+    #[error("client authenticator {0} is not available")]
+    NotServed(String),
     /// The client is known and the proof is wrong, missing, or of another client.
     #[error("client's proof is wrong or missing")]
     WrongProof,
@@ -57,6 +61,7 @@ impl ClientAuthError {
             Self::Disabled => "client_disabled".to_owned(),
             Self::WrongProof => "invalid_client_credentials".to_owned(),
             Self::WrongProtocol
+            | Self::NotServed(_)
             | Self::WrongMethod(_)
             | Self::AssertionMissing
             | Self::Assertion(_)
@@ -67,7 +72,7 @@ impl ClientAuthError {
     /// What the caller hears at the token endpoint, and everywhere but introspection.
     pub fn refusal(&self) -> Refusal {
         match self {
-            Self::NoClient | Self::Disabled => {
+            Self::NoClient | Self::Disabled | Self::NotServed(_) => {
                 Refusal::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient, GENERIC)
             }
             Self::WrongProof => {
@@ -152,11 +157,15 @@ pub async fn authenticate(
     Ok(client)
 }
 
-/// The enabled client of that name.
+/// The enabled client of that name, if the realm lets it prove itself in its way.
 async fn find(oidc: &Oidc, asked: &Asked, client_id: &str) -> Result<Arc<ClientView>, ClientAuthError> {
     let client = oidc.core.client(&asked.realm, client_id).await?;
     let client = client.ok_or(ClientAuthError::NoClient)?;
-    if client.client.enabled { Ok(client) } else { Err(ClientAuthError::Disabled) }
+    if !client.client.enabled {
+        return Err(ClientAuthError::Disabled);
+    }
+    flow::check(&asked.realm, &client.client)?;
+    Ok(client)
 }
 
 /// Holds a client to the way in which its settings say that it proves itself.
@@ -167,7 +176,7 @@ fn prove(client: &ClientView, presented: &Presented<'_>) -> Result<(), ClientAut
             "client-secret" | "" => secret::prove(client, presented)?,
             "client-jwt" | "client-secret-jwt" => return Err(ClientAuthError::AssertionMissing),
             // Certificates and foreign identity providers are not served.
-            _ => return Err(ClientAuthError::NoClient),
+            other => return Err(ClientAuthError::NotServed(other.to_owned())),
         }
     }
     if client.is_openid_connect() { Ok(()) } else { Err(ClientAuthError::WrongProtocol) }

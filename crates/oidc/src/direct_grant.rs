@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use keyraft_core::user_profile::{Change, Editor};
 use keyraft_core::{
-    Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, proof::Proof, user_profile,
+    Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, policies::password::PasswordPolicy,
+    proof::Proof, required_actions::Action, user_profile,
 };
 use keyraft_crypto::Secret;
 use keyraft_login::authenticator::{Authenticator, Condition};
@@ -39,7 +40,7 @@ pub(crate) async fn authenticate(
         let step =
             flow::next(flows, alias, &walk.progress, &walk).map_err(|refusal| refused(&refusal, alias))?;
         match step {
-            Step::Done => return walk.finish(),
+            Step::Done => return walk.finish().await,
             Step::Ask(execution, authenticator) => {
                 let id = execution.id.clone();
                 let kind = walk.ask(authenticator).await?;
@@ -66,7 +67,16 @@ fn refused(refusal: &Refusal, flow: &str) -> GrantError {
         return Error::Internal(format!("the direct-grant flow {flow:?} is missing or broken")).into();
     }
     tracing::warn!(%refusal, flow, "the direct-grant flow refuses everybody");
-    GrantError::Credentials
+    if let Refusal::NotBuilt(name) = refusal {
+        GrantError::StepNotBuilt(name.clone())
+    } else {
+        GrantError::Credentials
+    }
+}
+
+/// A credential that cannot be checked has its own event; to a stranger it must not show that there is one.
+fn unchecked(error: Error) -> GrantError {
+    if matches!(error, Error::Invalid { .. }) { GrantError::Credentials } else { error.into() }
 }
 
 #[derive(Default)]
@@ -120,7 +130,12 @@ impl Walk<'_> {
         let Redemption { oidc, asked, params, .. } = self.request;
         let password = Secret::new(params.get("password").unwrap_or_default());
         let user = self.person.user.as_deref();
-        match oidc.core.check_password(&asked.realm, user, &self.person.name, password, &asked.ip()).await? {
+        match oidc
+            .core
+            .check_password(&asked.realm, user, &self.person.name, password, &asked.ip())
+            .await
+            .map_err(unchecked)?
+        {
             Proof::Right(attempt) => {
                 *self.attempt = attempt;
                 // Only who knows the password learns that the account is disabled.
@@ -141,7 +156,7 @@ impl Walk<'_> {
         let Redemption { oidc, asked, params, .. } = self.request;
         let Some(user) = self.person.user.as_deref() else { return Err(GrantError::Credentials) };
         let code = params.standard("totp").or_else(|| params.standard("otp")).unwrap_or_default();
-        match oidc.core.check_otp(&asked.realm, user, None, code, &asked.ip()).await? {
+        match oidc.core.check_otp(&asked.realm, user, None, code, &asked.ip()).await.map_err(unchecked)? {
             Proof::Right(attempt) => {
                 *self.attempt = attempt;
                 Ok(())
@@ -150,12 +165,19 @@ impl Walk<'_> {
         }
     }
 
-    fn finish(self) -> Result<Arc<UserRecord>, GrantError> {
+    async fn finish(self) -> Result<Arc<UserRecord>, GrantError> {
         let user = self.person.user.ok_or(GrantError::Credentials)?;
         if !user.user.enabled {
             return Err(GrantError::AccountDisabled);
         }
-        if is_incomplete(&self.request, &user) {
+        if let Some(alias) = user.user.required_actions.iter().find(|alias| Action::parse(alias).is_none()) {
+            return Err(GrantError::ActionNotBuilt(alias.clone()));
+        }
+        let policy = PasswordPolicy::of(self.request.asked.realm.realm.password_policy.as_deref());
+        let has_expired = policy.expires_after_days().is_some()
+            && policy
+                .has_expired(&self.person.credentials, self.request.oidc.core.sessions.view().await?.now());
+        if is_incomplete(&self.request, &user, has_expired) {
             return Err(GrantError::AccountIncomplete);
         }
         Ok(user)
@@ -163,12 +185,12 @@ impl Walk<'_> {
 }
 
 /// Whether a browser's login would ask this person for something first: there is no page here to ask on.
-fn is_incomplete(request: &Redemption<'_>, user: &UserRecord) -> bool {
+fn is_incomplete(request: &Redemption<'_>, user: &UserRecord, has_expired: bool) -> bool {
     let realm = &request.asked.realm;
     let is_enabled =
         |alias: &str| realm.required_actions.iter().any(|action| action.alias == alias && action.enabled);
     // Those that the realm has switched off too, as in Keycloak: a form cannot tell that they are settled.
-    let is_due = !user.user.required_actions.is_empty();
+    let is_due = !user.user.required_actions.is_empty() || (has_expired && is_enabled("UPDATE_PASSWORD"));
     let is_unverified = realm.realm.verify_email && !user.user.email_verified && is_enabled("VERIFY_EMAIL");
     is_due || is_unverified || (is_enabled("VERIFY_PROFILE") && has_faults(request, user))
 }

@@ -96,6 +96,12 @@ pub enum GrantError {
     /// The same to whoever asks: only the event says more.
     #[error("Invalid user credentials")]
     CredentialsOfDisabled,
+    /// The flow has an authenticator that this release does not run; the event names it.
+    #[error("Invalid user credentials")]
+    StepNotBuilt(String),
+    /// The same of a required action of the user.
+    #[error("Account is not fully set up")]
+    ActionNotBuilt(String),
     #[error("Account disabled")]
     AccountDisabled,
     #[error("Account is not fully set up")]
@@ -177,6 +183,8 @@ impl GrantError {
             | Self::UserDisabled
             | Self::Credentials
             | Self::CredentialsOfDisabled
+            | Self::StepNotBuilt(_)
+            | Self::ActionNotBuilt(_)
             | Self::AccountDisabled
             | Self::AccountIncomplete
             | Self::DeviceGrantOff

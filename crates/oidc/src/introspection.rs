@@ -62,6 +62,7 @@ impl IntrospectionError {
             Self::Client(
                 error @ (ClientAuthError::NoClient
                 | ClientAuthError::Disabled
+                | ClientAuthError::NotServed(_)
                 | ClientAuthError::AssertionMissing
                 | ClientAuthError::WrongProtocol
                 | ClientAuthError::Assertion(_)

@@ -4,7 +4,7 @@
 //! (`passwordBlacklist`, a regular expression that it cannot compile) is refused when it is set, and a stored
 //! one lets no password through: never weaker than the line says.
 
-use keyraft_model::text;
+use keyraft_model::{Credential, DurationMs, UnixMs, text};
 
 use crate::{java_order::bucket, pattern::Pattern};
 
@@ -150,6 +150,14 @@ impl PasswordPolicy {
         self.rules.iter().find_map(|(_, rule)| match rule {
             Rule::HashAlgorithm(algorithm) => Some(algorithm.as_str()),
             _ => None,
+        })
+    }
+
+    /// Whether the password among a user's credentials is older than `forceExpiredPasswordChange` allows.
+    pub fn has_expired(&self, credentials: &[Credential], now: UnixMs) -> bool {
+        let stored = credentials.iter().find(|credential| credential.kind == "password");
+        self.expires_after_days().zip(stored).is_some_and(|(days, stored)| {
+            now.since(UnixMs(stored.created_date)) > DurationMs::from_secs(days.saturating_mul(86_400))
         })
     }
 

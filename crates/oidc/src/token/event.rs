@@ -102,6 +102,9 @@ impl Told<'_> {
         if has_reason(error) {
             details.insert("reason".to_owned(), error.to_string());
         }
+        if let TokenError::Grant(GrantError::StepNotBuilt(name) | GrantError::ActionNotBuilt(name)) = error {
+            details.insert("reason".to_owned(), format!("{name} is not available in this release"));
+        }
         let error = Some(word(error, self.about.get().is_some()));
         let event = self.event(&format!("{}_ERROR", self.kind()), client);
         let event = Event { session_id, error, details, ..event };
@@ -223,6 +226,7 @@ fn word(error: &TokenError, knows_user: bool) -> String {
         | GrantError::OfflineNotGranted
         | GrantError::ConsentGone => "invalid_token",
         GrantError::StandardFlowOff
+        | GrantError::StepNotBuilt(_)
         | GrantError::DirectGrantOff
         | GrantError::DeviceGrantOff
         | GrantError::OfflineNotAllowed => "not_allowed",
@@ -238,7 +242,7 @@ fn word(error: &TokenError, knows_user: bool) -> String {
         }
         GrantError::Credentials if knows_user => "invalid_user_credentials",
         GrantError::UsernameMissing | GrantError::Credentials => "user_not_found",
-        GrantError::AccountIncomplete => "resolve_required_actions",
+        GrantError::AccountIncomplete | GrantError::ActionNotBuilt(_) => "resolve_required_actions",
         GrantError::ConsentRequired => "consent_denied",
         GrantError::PublicServiceAccount | GrantError::ServiceAccountOff => "invalid_client",
         GrantError::Scope(_) => "invalid_request",
