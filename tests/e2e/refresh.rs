@@ -95,3 +95,19 @@ async fn what_a_client_got_before_stays_good_when_it_asks_again_silently() -> Re
     assert_eq!(shop.refresh(first.text("refresh_token")?).await?.status, 200);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_refresh_token_that_is_spent_is_not_active() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("spent", json!({ "revokeRefreshToken": true })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let first = shop.sign_in(&alice).await?;
+
+    let second = shop.refresh(first.text("refresh_token")?).await?;
+
+    for (tokens, is_active) in [(first, false), (second, true)] {
+        let form = [("token", tokens.text("refresh_token")?), ("token_type_hint", "refresh_token")];
+        assert_eq!(shop.post("token/introspect", &form).await?.body["active"], is_active);
+    }
+    Ok(())
+}

@@ -122,3 +122,10 @@ pub struct Chain {
     /// When the newest token would expire; the chain is dropped then.
     pub expires: UnixMs,
 }
+
+impl Chain {
+    /// Whether the token of that `jti` may be used now, in a realm that allows so many uses beyond the first.
+    pub fn admits(&self, jti: &str, max_reuse: u32) -> bool {
+        if self.jti == jti { self.uses <= max_reuse } else { self.issued.iter().any(|next| next == jti) }
+    }
+}

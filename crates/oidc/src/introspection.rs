@@ -161,9 +161,19 @@ struct Question<'a> {
 }
 
 impl Question<'_> {
+    /// Whether a refresh token was used as often as a realm that revokes them allows.
+    fn is_spent(&self) -> bool {
+        let (realm, jti) = (&self.asked.realm.realm, self.token.text("jti").unwrap_or_default());
+        let held =
+            self.live.session.as_ref().and_then(|session| session.clients.get(&self.live.client.client.id));
+        let chain = held.and_then(|held| held.chains.get(self.token.text("reuse_id").unwrap_or(jti)));
+        let max_reuse = u32::try_from(realm.refresh_token_max_reuse).unwrap_or(0);
+        realm.revoke_refresh_token && chain.is_some_and(|chain| !chain.admits(jti, max_reuse))
+    }
+
     async fn answer(&self, is_refresh_token: bool) -> Result<Option<Vec<u8>>, keyraft_core::Error> {
         let client_id = self.client.client.client_id.as_str();
-        if is_refresh_token && self.token.text("azp") != Some(client_id) {
+        if is_refresh_token && (self.token.text("azp") != Some(client_id) || self.is_spent()) {
             return Ok(None);
         }
         let scope = self.token.text("scope").unwrap_or_default();

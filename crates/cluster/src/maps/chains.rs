@@ -63,17 +63,15 @@ fn advance(held: &mut ClientSession, reuse_id: &str, rotate: &RotateRefresh, now
         held.chains.insert(reuse_id.to_owned(), chain);
         return Step::Next;
     };
+    if !chain.admits(&rotate.presented, rotate.max_reuse) {
+        return Step::Reused;
+    }
     if chain.jti == rotate.presented {
-        if chain.uses > rotate.max_reuse {
-            return Step::Reused;
-        }
         chain.uses += 1;
-    } else if chain.issued.contains(&rotate.presented) {
+    } else {
         chain.jti.clone_from(&rotate.presented);
         chain.uses = 1;
         chain.issued.clear();
-    } else {
-        return Step::Reused;
     }
     if chain.issued.len() >= ISSUED_MAX {
         chain.issued.remove(0);
