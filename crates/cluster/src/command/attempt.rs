@@ -28,6 +28,13 @@ pub struct AttemptPolicy {
     pub max_secondary_failures: u32,
 }
 
+impl AttemptPolicy {
+    /// Whether the first lockout is for good. Failures never grow too old to count then, as in Keycloak.
+    pub(crate) fn is_only_permanent(&self) -> bool {
+        self.permanent && self.max_temporary_lockouts == 0
+    }
+}
+
 /// How a reserved attempt ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AttemptOutcome {

@@ -123,6 +123,9 @@ impl Failures {
 
     /// When this says nothing any more: the failures are too old to count and no lockout is in force.
     pub(crate) fn forgotten(&self) -> UnixMs {
+        if self.policy.is_only_permanent() && self.value.failures > 0 {
+            return UnixMs(i64::MAX);
+        }
         self.value.last_failure.plus(self.policy.max_delta).max(self.value.not_before)
     }
 

@@ -140,7 +140,7 @@ pub(crate) fn current(state: &State, realm: &RealmId, user: &UserId, now: UnixMs
 fn fail(value: &mut LoginFailures, policy: &AttemptPolicy, secondary: bool, at: UnixMs) -> Lockout {
     let last = value.last_failure;
     let since_last = (last.0 > 0).then(|| at.since(last));
-    if since_last.is_some_and(|since| since > policy.max_delta) {
+    if !policy.is_only_permanent() && since_last.is_some_and(|since| since > policy.max_delta) {
         let LoginFailures { last_ip_address, reserved, .. } = std::mem::take(value);
         *value = LoginFailures { last_ip_address, reserved, ..LoginFailures::default() };
     }
@@ -169,7 +169,7 @@ fn fail(value: &mut LoginFailures, policy: &AttemptPolicy, secondary: bool, at: 
 
 /// How long that many failures lock out, before the cap; not at all where only permanent lockouts are asked.
 fn wait_for(failures: u32, policy: &AttemptPolicy) -> DurationMs {
-    if policy.permanent && policy.max_temporary_lockouts == 0 {
+    if policy.is_only_permanent() {
         return DurationMs::ZERO;
     }
     let (failures, factor) = (i64::from(failures), i64::from(policy.failure_factor.max(1)));

@@ -276,3 +276,13 @@ fn a_session_that_stands_ends_the_count_and_settles_its_own_attempt_alone() {
         LoginFailures { reserved: vec![(8, until(3))], ..LoginFailures::default() }
     );
 }
+
+#[test]
+fn patience_does_not_get_round_a_permanent_lockout() {
+    let policy = AttemptPolicy { permanent: true, max_temporary_lockouts: 0, ..three_attempts() };
+    let mut play = Play::default();
+
+    let lockouts = [1, 3, 5].map(|turn| fail(&mut play, turn * policy.max_delta.0, policy));
+
+    assert_eq!(lockouts, [Lockout::None, Lockout::None, Lockout::Permanent]);
+}
