@@ -1,5 +1,8 @@
 //! Realms that come in files.
 
+mod files;
+mod site;
+
 use anyhow::Result;
 use serde_json::{Value, json};
 

@@ -19,7 +19,10 @@ pub struct Database {
 
 impl Database {
     /// Makes one when `KEYRAFT_TEST_DB` is `pg`; `None` otherwise.
-    pub(crate) fn of_this_test() -> Result<Option<Self>> {
+    ///
+    /// # Errors
+    /// No server is named, or it refuses.
+    pub fn of_this_test() -> Result<Option<Self>> {
         if std::env::var("KEYRAFT_TEST_DB").is_ok_and(|kind| kind != "pg") {
             bail!("KEYRAFT_TEST_DB may be `pg` or absent");
         }

@@ -1,0 +1,80 @@
+//! An installation that commands and a server take turns at, on the database that this pass of the ring is for.
+
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result, ensure};
+use keyraft_harness::Database;
+use serde_json::Value;
+
+use crate::{
+    shop::reply,
+    starting::{Folder, Server, binary, client, ended},
+};
+
+const KEY: &str = "5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed";
+
+/// A working folder with `data` in it, and a database.
+pub(super) struct Site {
+    folder: Folder,
+    database: Option<(Database, String)>,
+}
+
+impl Site {
+    pub(super) fn new() -> Result<Self> {
+        let database = Database::of_this_test()?;
+        let url = database.as_ref().map(Database::url);
+        Ok(Self { folder: Folder::new()?, database: database.zip(url) })
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    pub(super) fn write(&self, name: &str, contents: &Value) -> Result<()> {
+        let path = self.path(name);
+        std::fs::create_dir_all(path.parent().context("no folder")?)?;
+        Ok(std::fs::write(path, contents.to_string())?)
+    }
+
+    fn settings<'a>(&'a self, more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+        let database = self.database.iter().map(|(_, url)| ("KEYRAFT_DB_URL", url.as_str()));
+        database.chain([("KEYRAFT_MASTER_KEY", KEY)]).chain(more.iter().copied()).collect()
+    }
+
+    /// What a command says that must end with `code`; `more` is set in its environment.
+    pub(super) fn ends(&self, code: i32, line: &str, more: &[(&str, &str)]) -> Result<String> {
+        let mut command = binary();
+        command.args(line.split(' ')).current_dir(self.folder.path()).envs(self.settings(more));
+        let (end, said) = ended(&mut command)?;
+        ensure!(end == Some(code), "{line}: {end:?} {said}");
+        Ok(said)
+    }
+
+    /// What a command says that must succeed.
+    pub(super) fn run(&self, line: &str) -> Result<String> {
+        self.ends(0, line, &[])
+    }
+
+    pub(super) fn import(&self, realm: &Value) -> Result<String> {
+        self.write("in.json", realm)?;
+        self.run("import --file in.json")
+    }
+
+    pub(super) fn export(&self, realm: &str) -> Result<Value> {
+        self.run(&format!("export --realm {realm} --file out.json"))?;
+        Ok(serde_json::from_slice(&std::fs::read(self.path("out.json"))?)?)
+    }
+
+    /// Starts the server, which imports what is in `data/import`.
+    pub(super) async fn start(&self, more: &[(&str, &str)]) -> Result<Server> {
+        Server::start_with(&self.folder, &["--import-realm"], &self.settings(more)).await
+    }
+}
+
+/// What a realm answers to a name and a password.
+pub(super) async fn sign_in(server: &Server, realm: &str, name: &str, password: &str) -> Result<u16> {
+    let form =
+        [("grant_type", "password"), ("client_id", "admin-cli"), ("username", name), ("password", password)];
+    let token = format!("{}/realms/{realm}/protocol/openid-connect/token", server.base);
+    Ok(reply(client()?.post(token).form(&form)).await?.status)
+}
