@@ -1,6 +1,7 @@
 //! Realms that come in files.
 
 mod files;
+mod secrets;
 mod site;
 
 use anyhow::Result;

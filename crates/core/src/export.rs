@@ -3,7 +3,7 @@
 //! An export of the operator holds every secret in clear, as Keycloak's does: it is a backup. One that goes to an
 //! administrator over the API is [`Masked`](Secrets::Masked).
 
-use keyraft_model::{RealmId, Rest, UserId};
+use keyraft_model::{Realm, RealmId, Rest, UserId};
 use keyraft_store::{
     Db, Error as StoreError, RealmParts, RolesOf, Tx, clients as client_rows, consents, credentials,
     realm_parts, realms, role_lists, users as user_rows,
@@ -162,6 +162,10 @@ async fn read_user(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<UserImage, S
 pub fn representation(image: &RealmImage, options: Options) -> Result<Representation, Error> {
     let labels = Labels::of(image);
     let mut members = parts::settings(image, options.secrets)?;
+    if !options.users {
+        // They are users too, and hold the seeds of their one-time codes.
+        members.shift_remove(Realm::FEDERATED_USERS);
+    }
     members.insert("requiredActions".into(), parts::values(&image.parts.required_actions)?);
     members.extend(parts::flows(image, &labels, options.secrets)?);
     members.insert("components".into(), parts::components(image, options.secrets)?);
@@ -198,6 +202,11 @@ pub fn representation(image: &RealmImage, options: Options) -> Result<Representa
 pub fn users(image: &RealmImage) -> Result<Vec<Value>, Error> {
     let labels = Labels::of(image);
     image.users.iter().map(|user| people::user(user, &labels)).collect()
+}
+
+/// What an import brought of the users of directories, for files beside the realm's own.
+pub fn federated_users(image: &RealmImage) -> &[Value] {
+    image.parts.realm.rest.get(Realm::FEDERATED_USERS).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
 fn ordered(mut members: Rest) -> Rest {

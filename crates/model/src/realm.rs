@@ -169,6 +169,9 @@ const BROKER_SECRETS: [&str; 2] = ["clientSecret", "signingKey"];
 impl Realm {
     /// Members of `smtpServer` that are secrets.
     pub const SMTP_SECRETS: [&str; 2] = ["password", "authTokenClientSecret"];
+
+    /// The member of `rest` with what Keycloak knew of the users of directories, their credentials among it.
+    pub const FEDERATED_USERS: &str = "federatedUsers";
 }
 
 impl Secrets for Realm {

@@ -5,30 +5,23 @@ use keyraft_core::{
     authority::{Authority, Right},
     realms::MASKED,
 };
-use keyraft_model::Realm;
+use keyraft_model::{Realm, Secrets as _};
 use serde_json::{Value, json};
 
 use super::{Members, plain, put, put_some, role};
 
 /// A realm as Keycloak's `RealmRepresentation`.
 pub(crate) fn realm(view: &RealmView) -> Value {
-    let realm = &*view.realm;
-    let mut shown = plain(realm);
-    // What an import brought and this release does not read stays out of sight while there is nothing in it.
-    let is_empty = |value: &Value| match value {
-        Value::Array(list) => list.is_empty(),
-        Value::Object(members) => members.is_empty(),
-        _ => false,
+    let mut realm = Realm::clone(&view.realm);
+    // Who may view the settings must not learn what signs in elsewhere, nor what takes another right to see.
+    realm.rest.retain(|name, _| !APART.contains(&name.as_str()));
+    realm.visit_secrets(&mut |_, text| MASKED.clone_into(text));
+    let mut shown = plain(&realm);
+    let is_hidden = |name: &str, value: &Value| {
+        name == "localizationTexts" && value.as_object().is_some_and(Members::is_empty)
     };
-    let is_hidden = |name: &str, value: &Value| HIDDEN.contains(&name) && is_empty(value);
     shown.retain(|name, value| !(name.starts_with('_') || is_hidden(name, value)));
-    let mut server = realm.smtp_server.clone();
-    for name in Realm::SMTP_SECRETS {
-        if let Some(secret) = server.get_mut(name) {
-            MASKED.clone_into(secret);
-        }
-    }
-    put(&mut shown, "smtpServer", json!(server));
+    put(&mut shown, "smtpServer", json!(realm.smtp_server));
     if let Some(default) = view.roles.find(&realm.default_role) {
         put(&mut shown, "defaultRole", role(view, default, true));
     }
@@ -40,8 +33,8 @@ pub(crate) fn realm(view: &RealmView) -> Value {
     in_order(shown).into()
 }
 
-/// Members that are not there while they are empty.
-const HIDDEN: [&str; 3] = ["localizationTexts", "identityProviders", "identityProviderMappers"];
+/// Members that are kept with a realm, and that Keycloak shows to nobody here.
+const APART: [&str; 3] = ["identityProviders", "identityProviderMappers", Realm::FEDERATED_USERS];
 
 /// What `briefRepresentation` shows of a realm.
 pub(crate) fn realm_brief(realm: &Realm) -> Value {

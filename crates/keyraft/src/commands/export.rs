@@ -15,6 +15,7 @@ use keyraft_core::{
     export::{self, Options},
     image::RealmImage,
 };
+use keyraft_model::Realm;
 use keyraft_store::{Db, realms};
 use serde_json::{Value, json};
 
@@ -107,9 +108,14 @@ fn in_folder(folder: &Path, image: &RealmImage, users: Option<Users>, per_file: 
         Users::DifferentFiles => per_file,
     };
     let people = export::users(image)?;
-    for (number, people) in people.chunks(per_file).enumerate() {
-        let file = folder.join(format!("{name}-users-{number}.json"));
-        write(&file, &json!({ "realm": name, "users": people }))?;
+    for (kind, member, people) in [
+        ("users", "users", people.as_slice()),
+        ("federated-users", Realm::FEDERATED_USERS, export::federated_users(image)),
+    ] {
+        for (number, people) in people.chunks(per_file).enumerate() {
+            let file = folder.join(format!("{name}-{kind}-{number}.json"));
+            write(&file, &json!({ "realm": name, member: people }))?;
+        }
     }
     Ok(())
 }

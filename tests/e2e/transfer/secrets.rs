@@ -1,0 +1,50 @@
+//! Secrets that came with a realm leave it in the operator's export alone.
+
+use anyhow::Result;
+use http::Method;
+use keyraft_harness::Keyraft;
+use serde_json::{Value, json};
+
+use super::site::Site;
+use crate::starting::{RESCUE, Server};
+
+/// How each secret begins.
+const MARK: &str = "hush hush";
+
+fn realm() -> Value {
+    json!({
+        "realm": "shop", "enabled": true, "adminEventsEnabled": true, "adminEventsDetailsEnabled": true,
+        "identityProviders": [{ "alias": "g", "providerId": "google", "config": { "clientSecret": MARK } }],
+        "federatedUsers": [{ "id": "f:ldap:x", "credentials": [
+            { "type": "otp", "secretData": MARK },
+            { "type": "otp", "secretData": { "value": MARK } },
+            { "type": "password", "value": MARK },
+        ] }],
+    })
+}
+
+async fn serve(site: &Site) -> Result<(Server, Keyraft)> {
+    site.write("data/import/shop.json", &realm())?;
+    let server = site.start(&[("KC_BOOTSTRAP_ADMIN_PASSWORD", RESCUE)]).await?;
+    let keyraft = Keyraft::at(&server.base, "admin", RESCUE)?;
+    Ok((server, keyraft))
+}
+
+#[tokio::test]
+async fn a_realm_is_shown_without_its_secrets_and_keeps_them_when_it_is_put_back() -> Result<()> {
+    let site = Site::new()?;
+    let (server, keyraft) = serve(&site).await?;
+
+    let (one, all) = (keyraft.read("/admin/realms/shop").await?, keyraft.read("/admin/realms").await?);
+    let part = keyraft.admin(Method::POST, "/admin/realms/shop/partial-export", None).await?.text().await?;
+    keyraft.admin(Method::PUT, "/admin/realms/shop", Some(one.clone())).await?;
+    drop(server);
+
+    assert!(one.get("identityProviders").is_none());
+    for shown in [one.to_string(), all.to_string(), part] {
+        assert!(!shown.contains(MARK) && !shown.contains("federatedUsers"), "{shown}");
+    }
+    let secrets = |realm: Value| realm.to_string().matches(MARK).count();
+    assert_eq!(secrets(site.export("shop")?), secrets(realm()));
+    Ok(())
+}
