@@ -50,6 +50,10 @@ impl Sealer for StoreSealer {
         let bytes = opened.map_err(|refusal| error(table, row, column, refusal.to_string()))?;
         String::from_utf8(bytes).map_err(|_| error(table, row, column, "not text".into()))
     }
+
+    fn is_sealed(&self, text: &str) -> bool {
+        keyraft_crypto::seal::is_sealed(text)
+    }
 }
 
 /// Opens the database, brings its schema up to date and opens its data keys; the first start makes one.

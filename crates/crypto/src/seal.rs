@@ -294,6 +294,11 @@ fn split_text(text: &str) -> Result<(&str, &str), Error> {
     rest.and_then(|rest| rest.split_once('.')).ok_or(Error::SealMalformed)
 }
 
+/// Whether a text has the form of a sealed one; not whether it opens.
+pub fn is_sealed(text: &str) -> bool {
+    split_text(text).is_ok()
+}
+
 /// HKDF-Expand (RFC 5869 §2.3) of a key that is uniformly random already.
 fn expand(key: &[u8; KEY_LEN], info: &[&[u8]], out: &mut [u8; KEY_LEN]) {
     fill_from(&Prk::new_less_safe(HKDF_SHA256, key), info, out);

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Attributes, FlowId, Rest};
+use crate::{Attributes, FlowId, Rest, Secrets};
 
 /// A flow or sub-flow, as Keycloak's `AuthenticationFlowRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -82,4 +82,25 @@ pub struct AuthenticatorConfig {
     /// What this release does not read but must give back.
     #[serde(flatten)]
     pub rest: Rest,
+}
+
+impl AuthenticatorConfig {
+    /// Whether the configuration member of that name is a secret: the keys for reCAPTCHA are.
+    pub fn is_secret_member(name: &str) -> bool {
+        matches!(name, "secret" | "secret.key" | "api.key")
+    }
+}
+
+impl Secrets for AuthenticatorConfig {
+    fn visit_secrets(&mut self, visit: &mut dyn FnMut(&str, &mut String)) {
+        for (name, secret) in &mut self.config {
+            if Self::is_secret_member(name) {
+                visit(name, secret);
+            }
+        }
+    }
+
+    fn was_written_in_clear(_name: &str) -> bool {
+        true
+    }
 }

@@ -1,6 +1,7 @@
 //! A realm: its own users, clients, keys and policies, apart from every other realm.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::{Attributes, ClientUuid, DurationMs, GroupId, RealmId, Rest, RoleId, Secrets};
 
@@ -166,6 +167,12 @@ fn either(remembered: bool, special: i64, normal: i64) -> i64 {
 /// Members of a broker's `config` that are secrets.
 const BROKER_SECRETS: [&str; 2] = ["clientSecret", "signingKey"];
 
+/// Members of a federated user's credential that are secrets.
+const CREDENTIAL_SECRETS: [&str; 3] = ["secretData", "value", "hashedSaltedValue"];
+
+/// The password for a directory, where old exports have it.
+const DIRECTORY_SECRET: &str = "userFederationProviders.bindCredential";
+
 impl Realm {
     /// Members of `smtpServer` that are secrets.
     pub const SMTP_SECRETS: [&str; 2] = ["password", "authTokenClientSecret"];
@@ -182,15 +189,37 @@ impl Secrets for Realm {
             }
         }
         // Identity providers are kept for exports: what is a secret there is one here.
-        let brokers = self.rest.get_mut("identityProviders").and_then(serde_json::Value::as_array_mut);
-        for broker in brokers.into_iter().flatten() {
+        for broker in items(self.rest.get_mut("identityProviders")) {
             for name in BROKER_SECRETS {
-                if let Some(serde_json::Value::String(secret)) =
-                    broker.pointer_mut(&format!("/config/{name}"))
-                {
+                if let Some(Value::String(secret)) = broker.pointer_mut(&format!("/config/{name}")) {
                     visit(&format!("identityProviders.{name}"), secret);
                 }
             }
         }
+        for directory in items(self.rest.get_mut("userFederationProviders")) {
+            if let Some(Value::String(secret)) = directory.pointer_mut("/config/bindCredential") {
+                visit(DIRECTORY_SECRET, secret);
+            }
+        }
+        let federated = items(self.rest.get_mut(Self::FEDERATED_USERS));
+        for credential in federated.flat_map(|user| items(user.get_mut("credentials"))) {
+            // Files written by hand have an object where exports have its text, and only a text can be sealed.
+            if let Some(data) = credential.get_mut("secretData").filter(|data| data.is_object()) {
+                *data = Value::String(data.to_string());
+            }
+            for name in CREDENTIAL_SECRETS {
+                if let Some(Value::String(secret)) = credential.get_mut(name) {
+                    visit(&format!("{}.{name}", Self::FEDERATED_USERS), secret);
+                }
+            }
+        }
     }
+
+    fn was_written_in_clear(name: &str) -> bool {
+        name == DIRECTORY_SECRET || name.starts_with(Self::FEDERATED_USERS)
+    }
+}
+
+fn items(list: Option<&mut Value>) -> impl Iterator<Item = &mut Value> {
+    list.and_then(Value::as_array_mut).into_iter().flatten()
 }

@@ -6,4 +6,9 @@
 pub trait Secrets {
     /// Calls `visit(name, text)` for each secret that is set.
     fn visit_secrets(&mut self, visit: &mut dyn FnMut(&str, &mut String));
+
+    /// Whether earlier builds wrote the secret of that name in clear, so that a row may still hold it so.
+    fn was_written_in_clear(_name: &str) -> bool {
+        false
+    }
 }

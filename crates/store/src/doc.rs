@@ -43,6 +43,9 @@ pub trait Sealer: Send + Sync + std::fmt::Debug {
     /// # Errors
     /// When the key is unknown, or the text was changed or moved.
     fn open(&self, table: &str, row: &str, column: &str, sealed: &str) -> Result<String, SealError>;
+
+    /// Whether a text has the form of a sealed one, for whichever place.
+    fn is_sealed(&self, text: &str) -> bool;
 }
 
 /// An entity as its `doc`.
@@ -78,8 +81,17 @@ pub(crate) fn read_sealed<T>(
 where
     T: Secrets + DeserializeOwned,
 {
-    let mut value = read(sql, row, column)?;
-    visit(&mut value, |member, text| sealer.open(table, key, &format!("doc.{member}"), text))?;
+    open(sealer, table, key, read(sql, row, column)?)
+}
+
+fn open<T: Secrets>(sealer: &dyn Sealer, table: &str, key: &str, mut value: T) -> Result<T, Error> {
+    visit(&mut value, |member, text| {
+        // For those members alone: else whoever can write to the database would put in a secret of his choice.
+        if T::was_written_in_clear(member) && !sealer.is_sealed(text) {
+            return Ok(text.to_owned());
+        }
+        sealer.open(table, key, &format!("doc.{member}"), text)
+    })?;
     Ok(value)
 }
 
@@ -97,4 +109,49 @@ fn visit(
         }
     });
     refusal.map_or(Ok(()), |error| Err(Error::Seal(error)))
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_model::{AuthenticatorConfig, Realm};
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// Opens nothing.
+    #[derive(Debug)]
+    struct Keyless;
+
+    impl Sealer for Keyless {
+        fn seal(&self, _: &str, _: &str, _: &str, _: &str) -> Result<String, SealError> {
+            Ok("sealed".into())
+        }
+
+        fn open(&self, table: &str, row: &str, column: &str, _: &str) -> Result<String, SealError> {
+            Err(SealError {
+                table: table.into(),
+                row: row.into(),
+                column: column.into(),
+                reason: "no key".into(),
+            })
+        }
+
+        fn is_sealed(&self, text: &str) -> bool {
+            text == "sealed"
+        }
+    }
+
+    fn is_read<T: Secrets + DeserializeOwned + Clone + PartialEq>(doc: Value) -> bool {
+        let stored: T = serde_json::from_value(doc).expect("an entity");
+        open(&Keyless, "table", "row", stored.clone()).is_ok_and(|opened| opened == stored)
+    }
+
+    #[test]
+    fn a_secret_in_clear_is_read_only_where_it_was_once_written_so() {
+        assert!(is_read::<AuthenticatorConfig>(json!({"config": {"secret.key": "clear"}})));
+        assert!(is_read::<Realm>(json!({"federatedUsers": [{"credentials": [{"secretData": "clear"}]}]})));
+
+        assert!(!is_read::<AuthenticatorConfig>(json!({"config": {"secret.key": "sealed"}})));
+        assert!(!is_read::<Realm>(json!({"smtpServer": {"password": "clear"}})));
+    }
 }

@@ -6,7 +6,7 @@ use crate::{
     Error, Source, Tx, Versioned,
     changes::Kind,
     doc,
-    source::args,
+    source::{Row, args},
     sql::{Sql, statements},
 };
 
@@ -16,7 +16,7 @@ statements! {
     UPDATE = "UPDATE flow SET alias = $4, doc = $5, ver = ver + 1 \
                WHERE realm_id = $1 AND id = $2 AND ver = $3 RETURNING ver";
     DELETE = "DELETE FROM flow WHERE realm_id = $1 AND id = $2";
-    LIST_CONFIGS = "SELECT doc, ver FROM authenticator_config WHERE realm_id = $1 ORDER BY alias, id";
+    LIST_CONFIGS = "SELECT id, doc, ver FROM authenticator_config WHERE realm_id = $1 ORDER BY alias, id";
     INSERT_CONFIG = "INSERT INTO authenticator_config (realm_id, id, alias, doc, ver) VALUES ($1, $2, $3, $4, $5)";
     UPDATE_CONFIG = "UPDATE authenticator_config SET alias = $4, doc = $5, ver = ver + 1 \
                       WHERE realm_id = $1 AND id = $2 AND ver = $3 RETURNING ver";
@@ -63,14 +63,13 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &FlowId) -> Result<bool, Error
 /// All authenticator configurations of a realm, by alias.
 ///
 /// # Errors
-/// [`Error::Unavailable`].
+/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list_configs(
     on: &impl Source,
     realm: &RealmId,
 ) -> Result<Vec<Versioned<AuthenticatorConfig>>, Error> {
-    let sql = LIST_CONFIGS;
-    let rows = on.rows(sql, args![realm.as_str()]).await?;
-    rows.iter().map(|row| Ok(Versioned { value: doc::read(sql, row, 0)?, ver: row.int(sql, 1)? })).collect()
+    let rows = on.rows(LIST_CONFIGS, args![realm.as_str()]).await?;
+    rows.iter().map(|row| config_from_row(on, realm, row)).collect()
 }
 
 /// Inserts an authenticator's configuration and returns its version.
@@ -79,7 +78,7 @@ pub async fn list_configs(
 /// [`Error::Conflict`] when its id is taken.
 pub async fn insert_config(tx: &Tx, realm: &RealmId, config: &AuthenticatorConfig) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    let args = args![realm.as_str(), config.id.as_str(), &config.alias, doc::write(config)?, ver];
+    let args = args![realm.as_str(), config.id.as_str(), &config.alias, config_doc(tx, realm, config)?, ver];
     tx.exec(INSERT_CONFIG, args).await?;
     touch(tx, realm);
     Ok(ver)
@@ -95,7 +94,7 @@ pub async fn update_config(
     config: &AuthenticatorConfig,
     ver: i64,
 ) -> Result<i64, Error> {
-    replace(tx, UPDATE_CONFIG, (realm, &config.id, ver), &config.alias, doc::write(config)?).await
+    replace(tx, UPDATE_CONFIG, (realm, &config.id, ver), &config.alias, config_doc(tx, realm, config)?).await
 }
 
 /// Deletes an authenticator's configuration. Says whether it was there.
@@ -105,6 +104,25 @@ pub async fn update_config(
 pub async fn delete_config(tx: &Tx, realm: &RealmId, id: &FlowId) -> Result<bool, Error> {
     touch(tx, realm);
     Ok(tx.exec(DELETE_CONFIG, args![realm.as_str(), id.as_str()]).await? > 0)
+}
+
+fn config_doc(tx: &Tx, realm: &RealmId, config: &AuthenticatorConfig) -> Result<String, Error> {
+    doc::write_sealed(tx.sealer(), "authenticator_config", &key(realm, config.id.as_str()), config)
+}
+
+fn config_from_row(
+    on: &impl Source,
+    realm: &RealmId,
+    row: &Row,
+) -> Result<Versioned<AuthenticatorConfig>, Error> {
+    let sql = LIST_CONFIGS;
+    let key = key(realm, &row.text(sql, 0)?);
+    let value = doc::read_sealed(on.sealer(), "authenticator_config", &key, (sql, row, 1))?;
+    Ok(Versioned { value, ver: row.int(sql, 2)? })
+}
+
+fn key(realm: &RealmId, id: &str) -> String {
+    format!("{realm}/{id}")
 }
 
 async fn replace(

@@ -15,6 +15,11 @@ fn realm() -> Value {
     json!({
         "realm": "shop", "enabled": true, "adminEventsEnabled": true, "adminEventsDetailsEnabled": true,
         "identityProviders": [{ "alias": "g", "providerId": "google", "config": { "clientSecret": MARK } }],
+        "authenticatorConfig": [{ "alias": "captcha", "config": { "secret.key": MARK, "api.key": MARK } }],
+        "authenticationFlows": [{ "alias": "f", "providerId": "basic-flow", "authenticationExecutions": [
+            { "authenticator": "registration-recaptcha-action", "authenticatorConfig": "captcha" },
+        ] }],
+        "userFederationProviders": [{ "displayName": "old", "config": { "bindCredential": MARK } }],
         "federatedUsers": [{ "id": "f:ldap:x", "credentials": [
             { "type": "otp", "secretData": MARK },
             { "type": "otp", "secretData": { "value": MARK } },
@@ -46,5 +51,25 @@ async fn a_realm_is_shown_without_its_secrets_and_keeps_them_when_it_is_put_back
     }
     let secrets = |realm: Value| realm.to_string().matches(MARK).count();
     assert_eq!(secrets(site.export("shop")?), secrets(realm()));
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_database_holds_no_secret_in_clear() -> Result<()> {
+    let site = Site::new()?;
+    let (server, keyraft) = serve(&site).await?;
+    let attributes = json!({ "saml.signing.private.key": MARK, "client.secret.rotated": MARK });
+    let client = |name: &str| json!({ "clientId": name, "secret": MARK, "attributes": attributes });
+
+    keyraft.admin(Method::POST, "/admin/realms/shop/clients", Some(client("till"))).await?;
+    let part = json!({ "clients": [client("scales")] });
+    keyraft.admin(Method::POST, "/admin/realms/shop/partialImport", Some(part)).await?;
+    let events = keyraft.read("/admin/realms/shop/admin-events").await?.to_string();
+    drop(server);
+
+    assert!(events.contains("client.secret.rotated") && !events.contains(MARK), "{events}");
+    let stored = site.stored()?;
+    assert!(stored.contains("f:ldap:x"), "this is not where the realm is");
+    assert_eq!(stored.matches(MARK).count(), 0);
     Ok(())
 }

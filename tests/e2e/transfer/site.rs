@@ -65,6 +65,23 @@ impl Site {
         Ok(serde_json::from_slice(&std::fs::read(self.path("out.json"))?)?)
     }
 
+    /// All that a thief of the database would have.
+    pub(super) fn stored(&self) -> Result<String> {
+        let mut all = String::new();
+        if let Some((database, _)) = &self.database {
+            for table in database.rows("SELECT tablename FROM pg_tables WHERE schemaname = 'public'")? {
+                all.extend(database.rows(&format!("SELECT * FROM {table}"))?);
+            }
+        }
+        for entry in std::fs::read_dir(self.path("data"))? {
+            let path = entry?.path();
+            if path.is_file() {
+                all.push_str(&String::from_utf8_lossy(&std::fs::read(path)?));
+            }
+        }
+        Ok(all)
+    }
+
     /// Starts the server, which imports what is in `data/import`.
     pub(super) async fn start(&self, more: &[(&str, &str)]) -> Result<Server> {
         Server::start_with(&self.folder, &["--import-realm"], &self.settings(more)).await

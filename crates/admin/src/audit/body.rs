@@ -1,7 +1,7 @@
 //! What is kept of a body: the members of its class in their order, those that are never absent, and no secret.
 
 use keyraft_core::realms::MASKED;
-use keyraft_model::Component;
+use keyraft_model::{Client, Component};
 use serde_json::{Map, Value, json};
 
 use crate::json::ordered;
@@ -33,6 +33,13 @@ fn hide(class: &str, members: &mut Map<String, Value>) {
         "ClientRepresentation" | "ApplicationRepresentation" | "OAuthClientRepresentation" => {
             mask(members, "secret");
             mask(members, "registrationAccessToken");
+            // Events are not sealed, and are read by people who may not see clients.
+            let attributes = members.get_mut("attributes").and_then(Value::as_object_mut);
+            for (_, value) in
+                attributes.into_iter().flatten().filter(|(name, _)| Client::is_secret_attribute(name))
+            {
+                *value = MASKED.into();
+            }
         }
         "UserRepresentation" | "MemberRepresentation" => drop(members.shift_remove("credentials")),
         "RealmRepresentation" => {

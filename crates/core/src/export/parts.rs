@@ -195,6 +195,9 @@ pub(super) fn flows(image: &RealmImage, labels: &Labels<'_>, secrets: Secrets) -
     members.insert("authenticationFlows".into(), Value::Array(flows));
     let mut configs = image.parts.configs.clone();
     if secrets == Secrets::Masked {
+        for config in &mut configs {
+            config.visit_secrets(&mut |_, text| MASKED.clone_into(text));
+        }
         // What belongs to no step has no type that could say which of its values are secrets: all may be.
         let steps = image.parts.flows.iter().flat_map(|flow| &flow.executions);
         let known: HashSet<_> = steps.filter_map(|step| step.config.as_ref()).collect();

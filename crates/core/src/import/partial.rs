@@ -7,7 +7,7 @@ mod check;
 mod plan;
 mod write;
 
-use keyraft_model::{ClientUuid, Group, Rest, Role, RoleId, UserId};
+use keyraft_model::{Client, ClientUuid, Group, Rest, Role, RoleId, UserId};
 use serde_json::Value;
 
 use super::{Progress, hash_passwords};
@@ -16,6 +16,7 @@ use crate::{
     authority::Authority,
     image::{ClientImage, UserImage},
     overlay::text,
+    realms::MASKED,
 };
 
 /// What to do with what is there already.
@@ -212,8 +213,13 @@ fn told(done: &Done) -> Option<(&'static str, String, Value)> {
         _ => "clients",
     };
     let mut given = done.given.clone();
-    for secret in ["credentials", "secret", "config"] {
+    // Events are not sealed, and are read by people who may not see what they tell of.
+    for secret in ["credentials", "secret", "registrationAccessToken", "config"] {
         given.shift_remove(secret);
+    }
+    let attributes = given.get_mut("attributes").and_then(Value::as_object_mut);
+    for (_, value) in attributes.into_iter().flatten().filter(|(name, _)| Client::is_secret_attribute(name)) {
+        *value = MASKED.into();
     }
     Some((operation, format!("{at}/{}", done.id), given.into()))
 }

@@ -32,6 +32,10 @@ impl Sealer for Marker {
             reason: "of another place".into(),
         })
     }
+
+    fn is_sealed(&self, text: &str) -> bool {
+        text.starts_with("sealed:")
+    }
 }
 
 /// A migrated database of its own, with its address.
