@@ -1,7 +1,7 @@
 //! What `import` and `export` make of files and folders.
 
 use anyhow::Result;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::site::{Site, sign_in};
 use crate::leaves::differences;
@@ -19,5 +19,35 @@ async fn a_realm_that_the_original_exported_comes_in_signs_in_and_goes_out_the_s
     drop(server);
     let found = differences(&given, &site.export("rich")?, &|_, _, _| false);
     assert!(found.is_empty(), "{}", found.join("\n"));
+    Ok(())
+}
+
+#[test]
+fn a_default_is_taken_aloud_and_only_where_its_variable_is_not_set() -> Result<()> {
+    let site = Site::new()?;
+    let realm = json!({ "realm": "shop", "clients": [{ "clientId": "till", "secret": "${TILL:changeme}" }] });
+
+    let said = site.import(&realm)?;
+    let why = site.ends(1, "import --file in.json", &[("TILL", "the real one")])?;
+
+    assert!(said.contains("$.clients[0].secret: TILL is not set") && !said.contains("changeme"), "{said}");
+    assert!(why.contains("$.clients[0].secret") && why.contains("KEYRAFT_IMPORT_VARIABLES"), "{why}");
+    assert!(site.export("shop")?.to_string().contains(r#""secret":"changeme""#));
+    Ok(())
+}
+
+#[test]
+fn a_backup_comes_back_to_the_letter() -> Result<()> {
+    let site = Site::new()?;
+    let clients = json!([{ "clientId": "till", "secret": "ab${cd}e" }]);
+    site.write("in.json", &json!({ "realm": "shop", "displayName": "x${A:b}", "clients": clients }))?;
+    site.run("import --file in.json --import-literally=true")?;
+
+    let said = site.run("export --realm shop --file backup.json")?;
+    site.run("import --file backup.json --import-literally=true")?;
+
+    assert!(said.contains("--import-literally=true"), "{said}");
+    let back = site.export("shop")?.to_string();
+    assert!(back.contains("ab${cd}e") && back.contains("x${A:b}"), "{back}");
     Ok(())
 }

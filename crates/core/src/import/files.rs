@@ -4,7 +4,9 @@
 //! those alone; `${NAME:default}` falls back to its default where the variable is not set. Keycloak replaces any
 //! variable: a file from somebody else then reads the server's secrets (CVE-2024-11736). Everything else between
 //! braces stays as it is, so message keys such as `${client_account}` survive. Representations that come over the
-//! admin API are never replaced.
+//! admin API are never replaced, nor are files that are read without placeholders, as a backup wants it.
+//!
+//! No default is taken in silence, and none in the place of a variable that is set and merely not listed.
 
 use std::{collections::HashMap, fs, path::Path};
 
@@ -15,6 +17,9 @@ use crate::{Error, image::Representation};
 
 /// Larger files are refused; a realm of that size comes in several users files.
 const MAX_FILE: u64 = 1 << 30;
+
+/// What to do about a text that only looks like a placeholder.
+pub const LITERALLY: &str = "--import-literally=true takes all texts as they stand";
 
 /// Variables that files may name.
 #[derive(Clone, Debug, Default)]
@@ -27,14 +32,36 @@ impl Placeholders {
         Self(names.into_iter().filter_map(set).collect())
     }
 
+    /// Replaces what a file names, and warns of each default that it takes.
+    fn fill(&self, file: &Path, value: &mut Value) -> Result<(), Error> {
+        let mut defaults = literals::with_defaults(value);
+        defaults.retain(|(_, name)| !self.0.contains_key(name));
+        for (place, name) in defaults {
+            // Whoever set it believes that it counts, and the default is known to all who have seen the file.
+            if std::env::var_os(&name).is_some() {
+                let rule = format!(
+                    "names the variable {name}, which is set and not listed: list it in KEYRAFT_IMPORT_VARIABLES, \
+                     or unset it to have the default; {LITERALLY}"
+                );
+                return Err(wrong(&place, &rule));
+            }
+            tracing::warn!(
+                "{}: {place}: {name} is not set, its default is taken; {LITERALLY}",
+                file.display()
+            );
+        }
+        self.replace_in(value);
+        literals::refuse_secrets(value)
+    }
+
     /// Replaces what a text names.
     fn replace(&self, text: &str) -> String {
         let mut out = String::with_capacity(text.len());
         let mut rest = text;
         while let Some(start) = rest.find("${") {
             let (before, from) = rest.split_at(start);
-            out.push_str(before);
             let Some(end) = from.find('}') else { break };
+            out.push_str(before);
             let inside = &from[2..end];
             let (name, default) = inside.split_once(':').unwrap_or((inside, ""));
             match self.0.get(name.strip_prefix("env.").unwrap_or(name)) {
@@ -66,15 +93,20 @@ pub(super) fn is_variable(name: &str) -> bool {
             .all(|character| character.is_ascii_uppercase() || character.is_ascii_digit() || character == '_')
 }
 
-/// Reads the realms of a file or folder.
+/// Whether an import with placeholders would change or refuse a file, even where no variable is listed.
+pub fn needs_literal_import(contents: &Value) -> bool {
+    !literals::with_defaults(contents).is_empty() || literals::refuse_secrets(contents).is_err()
+}
+
+/// Reads the realms of a file or folder; without `placeholders` every text is taken as it stands.
 ///
 /// # Errors
 /// [`Error::Invalid`] with the file, and line and column, of what cannot be read.
-pub fn read(path: &Path, placeholders: &Placeholders) -> Result<Vec<Representation>, Error> {
+pub fn read(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {
     if path.is_dir() { read_folder(path, placeholders) } else { read_file(path, placeholders) }
 }
 
-fn read_folder(folder: &Path, placeholders: &Placeholders) -> Result<Vec<Representation>, Error> {
+fn read_folder(folder: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {
     let entries = fs::read_dir(folder).map_err(|error| of_file(folder, &error.to_string()))?;
     let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
@@ -111,7 +143,7 @@ fn users_of(name: &str) -> Option<&str> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "an import runs before the server serves")]
-fn read_file(path: &Path, placeholders: &Placeholders) -> Result<Vec<Representation>, Error> {
+fn read_file(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {
     let size = fs::metadata(path).map_err(|error| of_file(path, &error.to_string()))?.len();
     if size > MAX_FILE {
         return Err(of_file(path, "is larger than 1 GiB"));
@@ -119,8 +151,8 @@ fn read_file(path: &Path, placeholders: &Placeholders) -> Result<Vec<Representat
     let text = fs::read(path).map_err(|error| of_file(path, &error.to_string()))?;
     let mut value: Value =
         serde_json::from_slice(&text).map_err(|error| of_file(path, &error.to_string()))?;
-    placeholders.replace_in(&mut value);
-    literals::refuse_secrets(&value).map_err(|error| match error {
+    let filled = placeholders.map_or(Ok(()), |placeholders| placeholders.fill(path, &mut value));
+    filled.map_err(|error| match error {
         Error::Invalid { field, rule } => of_file(path, &format!("{field} {rule}")),
         other => other,
     })?;
@@ -154,6 +186,7 @@ mod tests {
         );
         assert_eq!(placeholders.replace("${PORT:8080}"), "8080");
         assert_eq!(placeholders.replace("${HOST"), "${HOST");
+        assert_eq!(placeholders.replace("${HOST}ab${cd"), "x.orgab${cd");
     }
 
     #[test]

@@ -2,10 +2,13 @@
 //!
 //! In an address that is a client which does not work; in a secret it is one that everybody can read in the file.
 
-use keyraft_model::{Client, Component};
+use keyraft_model::{AuthenticatorConfig, Client, Component};
 use serde_json::Value;
 
-use super::{files::is_variable, shape::wrong};
+use super::{
+    files::{LITERALLY, is_variable},
+    shape::wrong,
+};
 use crate::{Error, image::Representation};
 
 /// Members that hold a secret wherever they stand.
@@ -28,7 +31,7 @@ pub(super) fn refuse_secrets(given: &Value) -> Result<(), Error> {
         if let (true, Some(name)) = (refused.is_ok() && is_secret(way), placeholder(text)) {
             let rule = format!(
                 "holds the placeholder ${{{name}}}, which would itself become the secret: set the variable {name} \
-                 and list it in KEYRAFT_IMPORT_VARIABLES, or write the secret"
+                 and list it in KEYRAFT_IMPORT_VARIABLES, or write the secret; {LITERALLY}"
             );
             refused = Err(wrong(&path(way), &rule));
         }
@@ -47,6 +50,18 @@ pub(super) fn remaining(given: &Representation) -> Vec<String> {
             }
         });
     }
+    found
+}
+
+/// Each `${NAME:default}` of a file, as its path and the variable's name.
+pub(super) fn with_defaults(given: &Value) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    visit(given, &mut Vec::new(), &mut |way, text| {
+        let named = text.split("${").skip(1).filter_map(|rest| rest.split_once(':'));
+        for (name, _) in named.filter(|(name, _)| is_variable(name) && text.contains('}')) {
+            found.push((path(way), name.strip_prefix("env.").unwrap_or(name).to_owned()));
+        }
+    });
     found
 }
 
@@ -74,7 +89,7 @@ fn visit<'a>(value: &'a Value, way: &mut Vec<Step<'a>>, seen: &mut dyn FnMut(&[S
 /// The first `${…}` of a text that could be a variable's name.
 fn placeholder(text: &str) -> Option<&str> {
     text.split("${").skip(1).find_map(|rest| {
-        let name = rest.split_once('}')?.0;
+        let name = rest.split_once('}')?.0.split(':').next()?;
         let is_name = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | b'-');
         (!name.is_empty() && name.bytes().all(is_name)).then(|| name.strip_prefix("env.").unwrap_or(name))
     })
@@ -88,6 +103,7 @@ fn is_secret(way: &[Step<'_>]) -> bool {
     let name = names.next().unwrap_or_default();
     SECRETS.contains(&name)
         || Component::is_secret_member(name)
+        || AuthenticatorConfig::is_secret_member(name)
         || Client::is_secret_attribute(name)
         || name == "value" && names.next() == Some("credentials")
 }
@@ -109,6 +125,7 @@ mod tests {
     fn a_placeholder_never_becomes_a_secret() {
         for (given, place) in [
             (json!({"clients": [{"secret": "${CLIENT_SECRET}"}]}), "$.clients[0].secret"),
+            (json!({"clients": [{"secret": "${till.secret:changeme}"}]}), "$.clients[0].secret"),
             (json!({"smtpServer": {"password": "x${env.mail-pass}"}}), "$.smtpServer.password"),
             (json!({"users": [{"credentials": [{"value": "${PW}"}]}]}), "$.users[0].credentials[0].value"),
             (

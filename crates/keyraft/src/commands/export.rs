@@ -14,6 +14,7 @@ use anyhow::{Context as _, bail, ensure};
 use keyraft_core::{
     export::{self, Options},
     image::RealmImage,
+    import::files,
 };
 use keyraft_model::Realm;
 use keyraft_store::{Db, realms};
@@ -21,7 +22,7 @@ use serde_json::{Value, json};
 
 use super::offline;
 use crate::{
-    cli::{Export, Users, say},
+    cli::{Export, Users, complain, say},
     dev,
 };
 
@@ -129,5 +130,12 @@ fn write(path: &Path, value: &Value) -> anyhow::Result<()> {
     let mut file = options.open(path).with_context(failed)?;
     file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).with_context(failed)?;
     say(&path.display().to_string());
+    if files::needs_literal_import(value) {
+        complain(&format!(
+            "warning: an import would see placeholders in {}; {}",
+            path.display(),
+            files::LITERALLY
+        ));
+    }
     Ok(())
 }

@@ -31,7 +31,7 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     let Import { file, dir, overwrite, settings } = options;
     let path = file.or(dir).context("neither --file nor --dir")?;
     let config = offline::load(settings)?;
-    let given = files::read(&path, &placeholders(&config))?;
+    let given = files::read(&path, placeholders(&config).as_ref())?;
     let if_there = if overwrite { IfThere::Replace } else { IfThere::Skip };
     super::runtime(&config)?.block_on(async {
         let (store, hasher) = offline::open(&config).await?;
@@ -113,7 +113,7 @@ pub(crate) async fn first_start(
 fn waiting(config: &Config) -> anyhow::Result<Vec<Representation>> {
     let folder = config.general.data_dir.join("import");
     if folder.is_dir() {
-        return Ok(files::read(&folder, &placeholders(config))?);
+        return Ok(files::read(&folder, placeholders(config).as_ref())?);
     }
     tracing::info!("nothing to import: {} is not there", folder.display());
     Ok(Vec::new())
@@ -123,6 +123,7 @@ fn brings_master(given: &[Representation]) -> bool {
     given.iter().any(|realm| realm.get("realm").is_some_and(|name| name == MASTER))
 }
 
-fn placeholders(config: &Config) -> Placeholders {
-    Placeholders::of_environment(config.general.import_variables.iter().map(String::as_str))
+fn placeholders(config: &Config) -> Option<Placeholders> {
+    let listed = config.general.import_variables.iter().map(String::as_str);
+    (!config.general.import_literally).then(|| Placeholders::of_environment(listed))
 }

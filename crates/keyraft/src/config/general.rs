@@ -34,5 +34,11 @@ section! {
         /// No default: none; other mentions stay as they are. Env `KEYRAFT_IMPORT_VARIABLES`. Whoever writes an import
         /// file can read every variable that is listed here.
         import_variables: Vec<String> = "IMPORT_VARIABLES", "";
+
+        /// Whether import files have no placeholders: `${…}` is text like any other, in secrets too.
+        ///
+        /// Default `false`. Env `KEYRAFT_IMPORT_LITERALLY`. For backups, whose texts are what people have typed. In a
+        /// file that does mean a variable, its name becomes the secret.
+        import_literally: bool = "IMPORT_LITERALLY", "false";
     }
 }
