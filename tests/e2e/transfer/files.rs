@@ -51,3 +51,20 @@ fn a_backup_comes_back_to_the_letter() -> Result<()> {
     assert!(back.contains("ab${cd}e") && back.contains("x${A:b}"), "{back}");
     Ok(())
 }
+
+#[test]
+fn federated_users_in_files_of_their_own_are_kept_reported_and_exported() -> Result<()> {
+    let site = Site::new()?;
+    let people = json!([{ "id": "f:ldap:x" }]);
+    site.write("in/shop-realm.json", &json!({ "realm": "shop" }))?;
+    site.write("in/shop-federated-users-0.json", &json!({ "realm": "shop", "federatedUsers": people }))?;
+
+    let report = site.run("import --dir in")?;
+    let listed = site.run("export --realm shop --dir out")?;
+    site.run("import --dir out")?;
+
+    assert!(report.contains("$.federatedUsers"), "{report}");
+    assert!(listed.contains("shop-federated-users-0.json"), "{listed}");
+    assert_eq!(site.export("shop")?["federatedUsers"], people);
+    Ok(())
+}

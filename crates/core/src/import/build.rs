@@ -153,11 +153,13 @@ pub(super) fn append_users(
     mut more: Representation,
     path: &str,
 ) -> Result<(), Error> {
-    let users = take_list(&mut more, "users", path)?;
-    let list = given.entry("users").or_insert_with(|| json!([]));
-    let Value::Array(list) = list else { return Err(wrong("$.users", "is not an array")) };
-    for (place, user) in users.into_iter().enumerate() {
-        list.push(Value::Object(members(user, &format!("{path}.users[{place}]"))?));
+    for member in ["users", Realm::FEDERATED_USERS] {
+        for (place, user) in take_list(&mut more, member, path)?.into_iter().enumerate() {
+            let path = format!("{path}: $.{member}[{place}]");
+            let user = members(user, &path)?;
+            let list = given.entry(member).or_insert_with(|| json!([])).as_array_mut();
+            list.ok_or_else(|| wrong(&format!("$.{member}"), "is not an array"))?.push(Value::Object(user));
+        }
     }
     Ok(())
 }
