@@ -1,5 +1,7 @@
 //! What `import` and `export` make of files and folders.
 
+use std::{fs::Permissions, os::unix::fs::PermissionsExt as _};
+
 use anyhow::Result;
 use serde_json::{Value, json};
 
@@ -66,5 +68,23 @@ fn federated_users_in_files_of_their_own_are_kept_reported_and_exported() -> Res
     assert!(report.contains("$.federatedUsers"), "{report}");
     assert!(listed.contains("shop-federated-users-0.json"), "{listed}");
     assert_eq!(site.export("shop")?["federatedUsers"], people);
+    Ok(())
+}
+
+#[test]
+fn an_export_over_an_earlier_one_leaves_neither_its_users_nor_its_modes() -> Result<()> {
+    let site = Site::new()?;
+    site.import(&json!({ "realm": "shop", "users": [{ "username": "alice" }] }))?;
+    let stale = ["out/shop-users-1.json", "out/shop-federated-users-0.json"];
+    for name in stale.into_iter().chain(["out/shop-realm.json", "out/shop-2-users-1.json"]) {
+        site.write(name, &json!({}))?;
+        std::fs::set_permissions(site.path(name), Permissions::from_mode(0o644))?;
+    }
+
+    site.run("export --realm shop --dir out")?;
+
+    assert_eq!(stale.map(|name| site.path(name).exists()), [false, false]);
+    assert!(site.path("out/shop-users-0.json").exists() && site.path("out/shop-2-users-1.json").exists());
+    assert_eq!(site.path("out/shop-realm.json").metadata()?.permissions().mode() & 0o777, 0o600);
     Ok(())
 }

@@ -113,13 +113,13 @@ fn read_folder(folder: &Path, placeholders: Option<&Placeholders>) -> Result<Vec
     // `x-users-10.json` after `x-users-9.json`.
     paths.sort_by_key(|path| (path.as_os_str().len(), path.clone()));
     let (users, realms): (Vec<_>, Vec<_>) =
-        paths.into_iter().partition(|path| file_name(path).is_some_and(|name| users_of(name).is_some()));
+        paths.into_iter().partition(|path| realm_of_users(path).is_some());
     let mut found = Vec::new();
     for path in realms {
         found.extend(read_file(&path, placeholders)?);
     }
     for path in users {
-        let of = file_name(&path).and_then(users_of).unwrap_or_default();
+        let of = realm_of_users(&path).unwrap_or_default();
         let realm = found.iter_mut().find(|realm| realm.get("realm").and_then(Value::as_str) == Some(of));
         let realm = realm
             .ok_or_else(|| of_file(&path, &format!("there is no file of the realm {of:?} beside it")))?;
@@ -130,8 +130,13 @@ fn read_folder(folder: &Path, placeholders: Option<&Placeholders>) -> Result<Vec
     Ok(found)
 }
 
-fn file_name(path: &Path) -> Option<&str> {
-    path.file_name()?.to_str()
+/// The realm whose users a file holds, by the file's name; none for other files.
+pub fn realm_of_users(path: &Path) -> Option<&str> {
+    let name = path.file_name()?.to_str()?;
+    let realm = users_of(name)?;
+    // A realm's own name may end in `-federated`.
+    let (longer, _) = name.rsplit_once("-users-")?;
+    Some(if path.with_file_name(format!("{longer}-realm.json")).exists() { longer } else { realm })
 }
 
 /// The realm of a users file: `<realm>-users-N.json`, or `<realm>-federated-users-N.json`.

@@ -4,9 +4,10 @@
 //! by their owner alone.
 
 use std::{
-    fs::OpenOptions,
-    io::Write as _,
-    os::unix::fs::OpenOptionsExt as _,
+    collections::HashSet,
+    fs::{self, File, OpenOptions, Permissions},
+    io::{self, Write as _},
+    os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
 };
 
@@ -104,11 +105,12 @@ fn in_folder(folder: &Path, image: &RealmImage, users: Option<Users>, per_file: 
     let realm = Value::Object(export::representation(image, options)?.into_iter().collect());
     write(&folder.join(format!("{name}-realm.json")), &realm)?;
     let per_file = match users {
-        Users::Skip | Users::RealmFile => return Ok(()),
+        Users::Skip | Users::RealmFile => return remove_stale(folder, name, &HashSet::new()),
         Users::SameFile => usize::MAX,
         Users::DifferentFiles => per_file,
     };
     let people = export::users(image)?;
+    let mut written = HashSet::new();
     for (kind, member, people) in [
         ("users", "users", people.as_slice()),
         ("federated-users", Realm::FEDERATED_USERS, export::federated_users(image)),
@@ -116,18 +118,41 @@ fn in_folder(folder: &Path, image: &RealmImage, users: Option<Users>, per_file: 
         for (number, people) in people.chunks(per_file).enumerate() {
             let file = folder.join(format!("{name}-{kind}-{number}.json"));
             write(&file, &json!({ "realm": name, member: people }))?;
+            written.insert(file);
+        }
+    }
+    remove_stale(folder, name, &written)
+}
+
+/// Removes the users files that an earlier export of the realm left: an import would bring deleted people back.
+fn remove_stale(folder: &Path, realm: &str, written: &HashSet<PathBuf>) -> anyhow::Result<()> {
+    let failed = || format!("cannot remove an earlier export's users from {}", folder.display());
+    for entry in fs::read_dir(folder).with_context(failed)? {
+        let path = entry.with_context(failed)?.path();
+        if files::realm_of_users(&path) == Some(realm) && !written.contains(&path) {
+            fs::remove_file(&path).with_context(failed)?;
+            complain(&format!("removed {}, which an earlier export left", path.display()));
         }
     }
     Ok(())
+}
+
+/// An empty file that its owner alone can read.
+fn create_private(path: &Path) -> io::Result<File> {
+    let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
+    // A file that was there has kept its mode, by which others might read the keys.
+    if file.metadata()?.is_file() {
+        file.set_permissions(Permissions::from_mode(0o600))?;
+        file.set_len(0)?;
+    }
+    Ok(file)
 }
 
 fn write(path: &Path, value: &Value) -> anyhow::Result<()> {
     let failed = || format!("cannot write {}", path.display());
     let mut text = serde_json::to_string_pretty(value).with_context(failed)?;
     text.push('\n');
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = options.open(path).with_context(failed)?;
+    let mut file = create_private(path).with_context(failed)?;
     file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).with_context(failed)?;
     say(&path.display().to_string());
     if files::needs_literal_import(value) {
