@@ -46,14 +46,7 @@ pub async fn run(store: &Db, hasher: &Hasher, first: &FirstAdmin, now: UnixMs) -
     if keyraft_store::realms::find_by_name(store, MASTER).await?.is_some() {
         return Ok(false);
     }
-    let (mut image, _) = import::image(hasher, contents::master(), now, &Progress::default()).await?;
-    let made = administrators(&image.parts, first, now)?;
-    image.clients.extend(made.client);
-    for mut user in made.users {
-        import::hash_password(hasher, None, &mut user, now).await?;
-        image.users.push(user);
-    }
-    link_itself(&mut image);
+    let image = fresh_master(hasher, first, now).await?;
     let result = store.write(async |tx| image.insert(&tx, &Progress::default()).await).await;
     match result {
         Ok(()) => Ok(true),
@@ -61,6 +54,33 @@ pub async fn run(store: &Db, hasher: &Hasher, first: &FirstAdmin, now: UnixMs) -
         Err(StoreError::Conflict { .. }) => Ok(false),
         Err(error) => Err(error.into()),
     }
+}
+
+/// A fresh `master` with its first administrator, not yet written.
+pub(crate) async fn fresh_master(
+    hasher: &Hasher,
+    first: &FirstAdmin,
+    now: UnixMs,
+) -> Result<RealmImage, Error> {
+    let (mut image, _) = import::image(hasher, contents::master(), now, &Progress::default()).await?;
+    add_first(&mut image, hasher, first, now).await?;
+    link_itself(&mut image);
+    Ok(image)
+}
+
+async fn add_first(
+    master: &mut RealmImage,
+    hasher: &Hasher,
+    first: &FirstAdmin,
+    now: UnixMs,
+) -> Result<(), Error> {
+    let made = administrators(&master.parts, first, now)?;
+    master.clients.extend(made.client);
+    for mut user in made.users {
+        import::hash_password(hasher, master.parts.realm.password_policy.as_deref(), &mut user, now).await?;
+        master.users.push(user);
+    }
+    Ok(())
 }
 
 /// Adds an administrator to a `master` that is there, for who has lost every other one.

@@ -27,6 +27,7 @@ use crate::{
     policies::password::PasswordPolicy,
 };
 
+mod batch;
 mod build;
 mod clients;
 mod components;
@@ -45,6 +46,7 @@ mod scopes;
 mod shape;
 mod users;
 
+pub use batch::{Batch, Imported};
 pub use progress::Progress;
 pub use report::{Outcome, Report};
 
@@ -60,6 +62,7 @@ pub enum IfThere {
 }
 
 /// A realm that is ready to be written.
+#[derive(Debug)]
 struct Prepared {
     image: RealmImage,
     report: Report,
@@ -106,48 +109,8 @@ pub async fn import(
     now: UnixMs,
     progress: &Progress,
 ) -> Result<Vec<Report>, Error> {
-    let mut prepared = Vec::with_capacity(given.len());
-    for representation in given {
-        let name = representation.get("realm").and_then(|name| name.as_str()).unwrap_or_default();
-        let exists = realms::find_by_name(store, name).await?.is_some();
-        match (exists, if_there) {
-            (true, IfThere::Skip) => prepared.push(Err(Report::skipped(name))),
-            (true, IfThere::Refuse) => return Err(Error::Conflict { what: "realm", name: name.to_owned() }),
-            _ => prepared.push(Ok(prepare(hasher, representation, now, progress).await?)),
-        }
-    }
-    for prepared in prepared.iter().flatten() {
-        make_room(store, prepared).await?;
-    }
-    // What others write into a realm while it is replaced must not be left behind in the new one.
-    let isolation =
-        if if_there == IfThere::Replace { Isolation::Serializable } else { Isolation::ReadCommitted };
-    let outcomes: Result<Vec<Outcome>, StoreError> = store
-        .write_long(isolation, async |tx| {
-            progress.begin_writing();
-            let mut outcomes = Vec::new();
-            for prepared in prepared.iter().flatten() {
-                outcomes.push(write(&tx, prepared, if_there, progress).await?);
-            }
-            Ok(outcomes)
-        })
-        .await;
-    let outcomes = outcomes.map_err(|error| match error {
-        StoreError::Conflict { .. } => {
-            Error::Conflict { what: "realm", name: "of this import, or a row of it".into() }
-        }
-        other => other.into(),
-    })?;
-    let mut outcomes = outcomes.into_iter();
-    Ok(prepared
-        .into_iter()
-        .map(|prepared| match prepared {
-            Err(skipped) => skipped,
-            Ok(prepared) => {
-                Report { outcome: outcomes.next().unwrap_or(prepared.report.outcome), ..prepared.report }
-            }
-        })
-        .collect())
+    let batch = Batch::prepare(store, hasher, given, if_there, now, progress).await?;
+    Ok(batch.write(store, progress).await?.reports)
 }
 
 /// Has the rest of a deleted realm gone whose id the new one takes: whoever names ids himself deletes a realm and makes

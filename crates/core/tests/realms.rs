@@ -125,6 +125,26 @@ async fn a_taken_name_is_a_conflict_and_changes_nothing() {
 }
 
 #[tokio::test]
+async fn of_two_first_starts_with_the_same_file_the_later_gives_way() {
+    let house = House::open().await;
+    let (store, hasher, progress) = (&house.store, &house.hasher, Progress::default());
+    let prepare = async || {
+        let given = vec![object(json!({"realm": "shop"}))];
+        let batch = import::Batch::prepare(store, hasher, given, IfThere::Skip, NOW, &progress).await;
+        let mut batch = batch.expect("fits");
+        batch.govern(store, hasher, &FirstAdmin::default(), NOW).await.expect("fits");
+        batch
+    };
+    let (one, other) = (prepare().await, prepare().await);
+
+    let first = one.write(store, &progress).await.expect("writes");
+    let later = other.write(store, &progress).await.expect("gives way");
+
+    assert_eq!((first.has_first_admin, first.reports[0].outcome), (true, Outcome::Created));
+    assert_eq!((later.has_first_admin, later.reports[0].outcome), (false, Outcome::Skipped));
+}
+
+#[tokio::test]
 async fn an_import_is_all_or_nothing_and_says_where_it_failed() {
     let house = House::open().await;
     house.bootstrap().await;

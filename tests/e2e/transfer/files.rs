@@ -6,7 +6,7 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use super::site::{Site, sign_in};
-use crate::leaves::differences;
+use crate::{leaves::differences, starting::RESCUE};
 
 #[tokio::test]
 async fn a_realm_that_the_original_exported_comes_in_signs_in_and_goes_out_the_same() -> Result<()> {
@@ -86,5 +86,25 @@ fn an_export_over_an_earlier_one_leaves_neither_its_users_nor_its_modes() -> Res
     assert_eq!(stale.map(|name| site.path(name).exists()), [false, false]);
     assert!(site.path("out/shop-users-0.json").exists() && site.path("out/shop-2-users-1.json").exists());
     assert_eq!(site.path("out/shop-realm.json").metadata()?.permissions().mode() & 0o777, 0o600);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_broken_file_at_the_first_start_leaves_no_administrator_whom_nobody_knows() -> Result<()> {
+    let site = Site::new()?;
+    let lost = json!({ "realm": "shop", "users": [{ "username": "alice", "groups": ["/no"] }] });
+    // Only the database finds this out.
+    let twins = json!([{ "realm": "shop", "id": "one" }, { "realm": "bank", "id": "one" }]);
+    for broken in [lost, twins] {
+        site.write("data/import/shop.json", &broken)?;
+        site.ends(1, "import --dir data/import", &[])?;
+        let why = site.ends(1, "start-dev --import-realm --http-port=0 --http-management-port=0", &[])?;
+        assert!(why.contains("nothing was imported"), "{why}");
+    }
+
+    site.write("data/import/shop.json", &json!({ "realm": "shop" }))?;
+    let server = site.start(&[("KC_BOOTSTRAP_ADMIN_PASSWORD", RESCUE)]).await?;
+
+    assert_eq!(sign_in(&server, "master", "admin", RESCUE).await?, 200, "{}", server.child.log());
     Ok(())
 }

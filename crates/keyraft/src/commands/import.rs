@@ -11,9 +11,8 @@ use std::{
 use anyhow::Context as _;
 use keyraft_core::{
     Core, bootstrap,
-    contents::MASTER,
     image::Representation,
-    import::{self, IfThere, Progress, files, files::Placeholders},
+    import::{Batch, IfThere, Imported, Progress, files, files::Placeholders},
 };
 
 use super::offline;
@@ -36,16 +35,20 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     super::runtime(&config)?.block_on(async {
         let (store, hasher) = offline::open(&config).await?;
         let first = assemble::first_admin(&config);
-        let made = !brings_master(&given) && offline::make_master(&store, &hasher, &first).await?;
-        let progress = Progress::default();
-        let imported = import::import(&store, &hasher, given, if_there, offline::now(), &progress);
+        let (progress, now) = (Progress::default(), offline::now());
+        let imported = async {
+            let mut batch = Batch::prepare(&store, &hasher, given, if_there, now, &progress).await?;
+            batch.govern(&store, &hasher, &first, now).await?;
+            batch.write(&store, &progress).await
+        };
         let imported = Box::pin(watched(imported, &progress)).await;
         store.close().await;
-        let reports = imported.with_context(|| format!("nothing was imported from {}", path.display()))?;
+        let Imported { reports, has_first_admin } =
+            imported.with_context(|| format!("nothing was imported from {}", path.display()))?;
         for report in reports {
             say(&report.to_string());
         }
-        if made && first.is_nobody() {
+        if has_first_admin && first.is_nobody() {
             say(assemble::NOBODY_GOVERNS);
         }
         Ok(())
@@ -82,10 +85,11 @@ fn show(line: &str) {
 }
 
 /// Makes `master` and the first administrator in an empty database, and with `import` brings in the realms in the
-/// folder `import` of the data folder; those that are there stay as they are. Says whether it made `master`.
+/// folder `import` of the data folder; those that are there stay as they are. Says whether it made the
+/// administrator.
 ///
 /// # Errors
-/// A file cannot be read or does not fit; then nothing was imported, and the start fails.
+/// A file cannot be read or does not fit; then nothing was imported or made, and the start fails.
 pub(crate) async fn first_start(
     core: &Core,
     config: &Config,
@@ -93,21 +97,23 @@ pub(crate) async fn first_start(
     now: keyraft_model::UnixMs,
 ) -> anyhow::Result<bool> {
     let given = if import { waiting(config)? } else { Vec::new() };
-    // A `master` among them is the one to have; without it, the others need one to be governed from.
-    let brings_master = brings_master(&given);
-    let first = assemble::first_admin(config);
-    let mut made = false;
-    if !brings_master {
-        made = bootstrap::run(&core.store, &core.hasher, &first, now).await?;
+    let (store, hasher, first) = (&core.store, &core.hasher, assemble::first_admin(config));
+    if given.is_empty() {
+        return Ok(bootstrap::run(store, hasher, &first, now).await?);
     }
-    let imported =
-        import::import(&core.store, &core.hasher, given, IfThere::Skip, now, &Progress::default()).await;
-    for report in imported.context("nothing was imported")? {
+    let progress = Progress::default();
+    let imported = Box::pin(async {
+        let mut batch = Batch::prepare(store, hasher, given, IfThere::Skip, now, &progress).await?;
+        batch.govern(store, hasher, &first, now).await?;
+        batch.write(store, &progress).await
+    });
+    let Imported { reports, has_first_admin } = imported.await.context("nothing was imported")?;
+    for report in reports {
         for line in report.to_string().lines() {
             tracing::info!("import: {line}");
         }
     }
-    Ok(made)
+    Ok(has_first_admin)
 }
 
 fn waiting(config: &Config) -> anyhow::Result<Vec<Representation>> {
@@ -117,10 +123,6 @@ fn waiting(config: &Config) -> anyhow::Result<Vec<Representation>> {
     }
     tracing::info!("nothing to import: {} is not there", folder.display());
     Ok(Vec::new())
-}
-
-fn brings_master(given: &[Representation]) -> bool {
-    given.iter().any(|realm| realm.get("realm").is_some_and(|name| name == MASTER))
 }
 
 fn placeholders(config: &Config) -> Option<Placeholders> {

@@ -1,0 +1,152 @@
+//! The realms of one import, and the `master` that an empty database needs: written together, or not at all.
+
+use keyraft_crypto::password::Hasher;
+use keyraft_model::UnixMs;
+use keyraft_store::{Db, Error as StoreError, Isolation, realms};
+
+use super::{IfThere, Prepared, Progress, Report, make_room, prepare, write};
+use crate::{
+    Error,
+    bootstrap::{self, FirstAdmin},
+    contents::MASTER,
+    image::{RealmImage, Representation},
+};
+
+/// Realms that are checked, built and hashed, and of which nothing is written yet.
+#[derive(Debug)]
+pub struct Batch {
+    /// Each realm, or the report that it is skipped.
+    realms: Vec<Result<Prepared, Report>>,
+    fresh_master: Option<RealmImage>,
+    has_first_admin: bool,
+    if_there: IfThere,
+}
+
+/// What came of a batch.
+#[derive(Debug)]
+pub struct Imported {
+    /// One for each realm that was given, in their order.
+    pub reports: Vec<Report>,
+    /// Whether `master` was written for the first administrator to govern, who may be nobody.
+    pub has_first_admin: bool,
+}
+
+impl Batch {
+    /// Builds the realms that are to be written.
+    ///
+    /// # Errors
+    /// As [`import`](super::import).
+    pub async fn prepare(
+        store: &Db,
+        hasher: &Hasher,
+        given: Vec<Representation>,
+        if_there: IfThere,
+        now: UnixMs,
+        progress: &Progress,
+    ) -> Result<Self, Error> {
+        let mut realms = Vec::with_capacity(given.len());
+        for representation in given {
+            let name = representation.get("realm").and_then(|name| name.as_str()).unwrap_or_default();
+            match (exists(store, name).await?, if_there) {
+                (true, IfThere::Skip) => realms.push(Err(Report::skipped(name))),
+                (true, IfThere::Refuse) => {
+                    return Err(Error::Conflict { what: "realm", name: name.to_owned() });
+                }
+                _ => realms.push(Ok(prepare(hasher, representation, now, progress).await?)),
+            }
+        }
+        Ok(Self { realms, fresh_master: None, has_first_admin: false, if_there })
+    }
+
+    /// Sees to a `master` to govern from: the one that is brought, the one that is there, or a fresh one.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] where `first` does not fit; [`Error::Busy`]; [`Error::Unavailable`].
+    pub async fn govern(
+        &mut self,
+        store: &Db,
+        hasher: &Hasher,
+        first: &FirstAdmin,
+        now: UnixMs,
+    ) -> Result<(), Error> {
+        let brought = self.realms.iter_mut().flatten().find(|one| one.report.realm == MASTER);
+        if brought.is_none() && !exists(store, MASTER).await? {
+            self.fresh_master = Some(bootstrap::fresh_master(hasher, first, now).await?);
+            self.has_first_admin = true;
+        }
+        Ok(())
+    }
+
+    /// Writes all of it in one transaction.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] when an id or a name is taken; [`Error::Unavailable`].
+    pub async fn write(mut self, store: &Db, progress: &Progress) -> Result<Imported, Error> {
+        for prepared in self.realms.iter().flatten() {
+            make_room(store, prepared).await?;
+        }
+        loop {
+            match self.write_once(store, progress).await {
+                Ok(reports) => return Ok(Imported { reports, has_first_admin: self.has_first_admin }),
+                Err(StoreError::Conflict { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+            if !self.give_way(store).await? {
+                let names: Vec<_> =
+                    self.realms.iter().flatten().map(|one| one.report.realm.as_str()).collect();
+                return Err(Error::Conflict { what: "an id or a name in", name: names.join(", ") });
+            }
+        }
+    }
+
+    async fn write_once(&self, store: &Db, progress: &Progress) -> Result<Vec<Report>, StoreError> {
+        // What others write into a realm while it is replaced must not be left behind in the new one.
+        let isolation = if self.if_there == IfThere::Replace {
+            Isolation::Serializable
+        } else {
+            Isolation::ReadCommitted
+        };
+        store
+            .write_long(isolation, async |tx| {
+                progress.begin_writing();
+                if let Some(master) = &self.fresh_master {
+                    master.insert(&tx, &Progress::default()).await?;
+                }
+                let mut reports = Vec::new();
+                for realm in &self.realms {
+                    reports.push(match realm {
+                        Err(skipped) => skipped.clone(),
+                        Ok(prepared) => {
+                            let outcome = write(&tx, prepared, self.if_there, progress).await?;
+                            Report { outcome, ..prepared.report.clone() }
+                        }
+                    });
+                }
+                Ok(reports)
+            })
+            .await
+    }
+
+    /// Leaves out what a node that started at the same moment has written meanwhile. Says whether there was any.
+    async fn give_way(&mut self, store: &Db) -> Result<bool, Error> {
+        let mut gave_way = self.fresh_master.is_some() && exists(store, MASTER).await?;
+        if gave_way {
+            (self.fresh_master, self.has_first_admin) = (None, false);
+        }
+        for realm in &mut self.realms {
+            if let Ok(Prepared { report, .. }) = realm
+                && self.if_there == IfThere::Skip
+                && exists(store, &report.realm).await?
+            {
+                self.has_first_admin &= report.realm != MASTER;
+                *realm = Err(Report::skipped(&report.realm));
+                gave_way = true;
+            }
+        }
+        Ok(gave_way)
+    }
+}
+
+async fn exists(store: &Db, realm: &str) -> Result<bool, Error> {
+    Ok(realms::find_by_name(store, realm).await?.is_some())
+}
