@@ -68,6 +68,35 @@ pub(crate) async fn fresh_master(
     Ok(image)
 }
 
+/// Gives an imported `master` without people its first administrator, as Keycloak does. Says whether it is his to
+/// govern.
+pub(crate) async fn adopt(
+    master: &mut RealmImage,
+    hasher: &Hasher,
+    first: &FirstAdmin,
+    now: UnixMs,
+) -> Result<bool, Error> {
+    // A setting left over from the first day must not open a door into a realm that has its own people.
+    if master.users.iter().any(|entry| entry.user.service_account_client.is_none()) {
+        return Ok(false);
+    }
+    let mut first = first.clone();
+    if master.clients.iter().any(|entry| entry.client.client_id == first.client_id) {
+        first.client_secret = None;
+    }
+    if first.is_nobody() {
+        return Ok(master.users.is_empty());
+    }
+    add_first(master, hasher, &first, now).await.map_err(|error| match error {
+        Error::NotFound(_) => Error::Invalid {
+            field: "$.roles.realm".into(),
+            rule: "this master has no users, and no role \"admin\" for a first administrator".into(),
+        },
+        other => other,
+    })?;
+    Ok(true)
+}
+
 async fn add_first(
     master: &mut RealmImage,
     hasher: &Hasher,

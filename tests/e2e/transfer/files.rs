@@ -108,3 +108,20 @@ async fn a_broken_file_at_the_first_start_leaves_no_administrator_whom_nobody_kn
     assert_eq!(sign_in(&server, "master", "admin", RESCUE).await?, 200, "{}", server.child.log());
     Ok(())
 }
+
+#[tokio::test]
+async fn an_imported_master_gets_the_first_administrator_unless_it_has_people() -> Result<()> {
+    let old = Site::new()?;
+    old.import(&json!({ "realm": "shop" }))?;
+    let mut master = old.export("master")?;
+    for (people, status) in [(json!([]), 200), (json!([{ "username": "alice" }]), 400)] {
+        let site = Site::new()?;
+        master["users"] = people;
+        site.write("data/import/master-realm.json", &master)?;
+
+        let server = site.start(&[("KC_BOOTSTRAP_ADMIN_PASSWORD", RESCUE)]).await?;
+
+        assert_eq!(sign_in(&server, "master", "admin", RESCUE).await?, status, "{}", server.child.log());
+    }
+    Ok(())
+}

@@ -70,7 +70,9 @@ impl Batch {
         now: UnixMs,
     ) -> Result<(), Error> {
         let brought = self.realms.iter_mut().flatten().find(|one| one.report.realm == MASTER);
-        if brought.is_none() && !exists(store, MASTER).await? {
+        if let Some(master) = brought {
+            self.has_first_admin = bootstrap::adopt(&mut master.image, hasher, first, now).await?;
+        } else if !exists(store, MASTER).await? {
             self.fresh_master = Some(bootstrap::fresh_master(hasher, first, now).await?);
             self.has_first_admin = true;
         }

@@ -5,8 +5,8 @@ use keyraft_crypto::secret::Secret;
 use super::section::section;
 
 section! {
-    /// The first administrator, made in the realm `master` when the database is empty. Later starts do not
-    /// look at it: `keyraft bootstrap-admin` makes another one.
+    /// The first administrator, made in the realm `master` when the database is empty, or when an import brings
+    /// a `master` without users. Later starts do not look at it: `keyraft bootstrap-admin` makes another one.
     pub BootstrapAdmin in "bootstrap_admin" {
         /// User name of the first administrator.
         ///
