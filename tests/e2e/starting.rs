@@ -233,6 +233,9 @@ async fn everything_moves_below_the_relative_path() -> Result<()> {
 
     assert_eq!(said["issuer"], format!("{}/auth/realms/master", server.base));
     assert_eq!(status(&format!("{}/realms/master", server.base)).await?, 404);
+    for path in ["/auth/health/ready", "/auth/metrics", "/health/ready", "/metrics"] {
+        assert_eq!(status(&format!("{}{path}", server.management)).await?, 200, "{path}");
+    }
     Ok(())
 }
 

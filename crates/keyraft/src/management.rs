@@ -19,8 +19,13 @@ use crate::{
     telemetry::Metrics,
 };
 
-/// What the management port serves.
-pub(crate) fn router(config: &Management, readiness: Readiness, metrics: Metrics) -> Router {
+/// What the management port serves: below `relative_path`, which Keycloak's inherits, and at the root as well.
+pub(crate) fn router(
+    config: &Management,
+    relative_path: &str,
+    readiness: Readiness,
+    metrics: Metrics,
+) -> Router {
     let mut router = Router::new();
     if config.health_enabled {
         let health = Router::new()
@@ -33,6 +38,9 @@ pub(crate) fn router(config: &Management, readiness: Readiness, metrics: Metrics
     }
     if config.metrics_enabled {
         router = router.route("/metrics", get(scrape).with_state(metrics));
+    }
+    if !relative_path.is_empty() {
+        router = router.clone().nest(relative_path, router);
     }
     router.fallback(not_found)
 }
@@ -165,7 +173,7 @@ mod tests {
 
     async fn ask(readiness: &Readiness, path: &str) -> (u16, serde_json::Value) {
         let config = Config::read(Mode::Dev, &Sources::default()).config.management;
-        let router = router(&config, readiness.clone(), Metrics::detached());
+        let router = router(&config, "", readiness.clone(), Metrics::detached());
         let request = Request::get(path).body(Body::empty()).expect("a request");
         let response = router.oneshot(request).await.expect("infallible");
         let status = response.status().as_u16();

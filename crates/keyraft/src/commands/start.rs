@@ -122,7 +122,8 @@ async fn serve(
         if let Ok(address) = listener.address() {
             tracing::info!("management port: http://{address}");
         }
-        let router = management::router(&config.management, readiness.clone(), metrics.clone());
+        let path = config.http.relative_path.as_str();
+        let router = management::router(&config.management, path, readiness.clone(), metrics.clone());
         tokio::spawn(listener.serve(router, MANAGEMENT_CONNECTIONS, closed.clone(), Duration::from_secs(1)))
     });
     if let Some(certificate) = doors.certificate {
