@@ -262,3 +262,28 @@ async fn a_hash_that_is_too_costly_names_its_user() {
 
     assert!(report.unbuilt[0].contains("mallory") && report.unbuilt[0].contains("$.users[0].credentials[0]"));
 }
+
+#[tokio::test]
+async fn the_report_tells_what_refuses_from_what_is_gone_without() {
+    let house = House::open().await;
+    let password = fixture(RICH)["users"][0]["credentials"].take();
+    let given = json!({
+        "realm": "r", "passwordPolicy": "length(8) and passwordBlacklist(x.txt) and foo(3)",
+        "eventsListeners": ["jboss-logging", "kafka"], "clientAuthenticationFlow": "strict",
+        "authenticationFlows": [{"alias": "strict", "providerId": "client-flow", "topLevel": true,
+            "authenticationExecutions": [{"authenticator": "client-x509", "requirement": "REQUIRED"}]}],
+        "components": {"org.keycloak.keys.KeyProvider": [{"name": "k", "providerId": "java-keystore"}]},
+        "clients": [{"clientId": "c", "protocolMappers": [
+            {"name": "m", "protocol": "openid-connect", "protocolMapper": "script-x.js"}]}],
+        "users": [{"username": "linked", "federationLink": "ldap", "credentials": password}]
+    });
+
+    let (report, plain) = (house.import(given).await, house.import(json!({"realm": "plain"})).await);
+
+    let says = |lines: &[String], parts: &[&str]| {
+        lines.len() == parts.len() && lines.iter().zip(parts).all(|(line, part)| line.contains(part))
+    };
+    assert!(says(&report.unbuilt, &["client-x509", "passwordBlacklist(x.txt)", "foo(3)"]), "{report}");
+    assert!(says(&report.ignored, &["linked", "java-keystore", "kafka", "script-x.js"]), "{report}");
+    assert!(plain.unbuilt.is_empty() && plain.ignored.is_empty(), "{plain}");
+}

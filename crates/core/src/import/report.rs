@@ -2,10 +2,12 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use keyraft_model::{Flow, FlowId, Requirement};
+use keyraft_crypto::keys::KeyMaterial;
+use keyraft_model::{Flow, FlowId, Requirement, component::KEY_PROVIDER};
 
 use crate::{
-    client_policies::unenforced, contents, image::RealmImage, mappers, protection, required_actions::Action,
+    client_policies::unenforced, contents, image::RealmImage, mappers, policies::password::PasswordPolicy,
+    protection, required_actions::Action,
 };
 
 /// Authenticators that run. Any other one that a login meets refuses that login.
@@ -58,6 +60,12 @@ const READ: [&str; 8] = [
     "adminEventsDetailsEnabled",
 ];
 
+/// Who depends on a directory.
+const DIRECTORY: &str = "passwords that only the directory knows let nobody in";
+
+/// The one listener that is built: it writes events to the log.
+const LISTENER: &str = "jboss-logging";
+
 /// Names of a few users are enough to find the rest.
 const FEW: usize = 5;
 
@@ -99,6 +107,8 @@ pub struct Report {
     /// Policies that were configured and are not built in this release, by JSON path or name. Nothing is weakened:
     /// whoever depends on one is refused.
     pub unbuilt: Vec<String>,
+    /// What was configured and is not built, and refuses nobody: each line says what happens without it.
+    pub ignored: Vec<String>,
     /// Placeholders of variables that nobody replaced, by path: they were taken to the letter.
     pub literals: Vec<String>,
     /// What names something that is not there, and was left out.
@@ -124,12 +134,14 @@ impl Report {
         actions(image, &mut unbuilt);
         clients(image, &mut unbuilt);
         providers(image, &mut unbuilt);
+        password_policies(image, &mut unbuilt);
         let mut kept = findings.kept;
         unread(image, &mut kept);
         Self {
             realm: image.parts.realm.realm.clone(),
             outcome,
             unbuilt,
+            ignored: ignored(image),
             literals: findings.literals,
             dropped: findings.dropped,
             made: findings.made,
@@ -144,6 +156,7 @@ impl Report {
             realm: realm.to_owned(),
             outcome: Outcome::Skipped,
             unbuilt: Vec::new(),
+            ignored: Vec::new(),
             literals: Vec::new(),
             dropped: Vec::new(),
             made: Vec::new(),
@@ -166,6 +179,7 @@ impl fmt::Display for Report {
         writeln!(f, " with {} clients and {} users", self.clients, self.users)?;
         for (title, lines) in [
             ("  NOT BUILT in this release; whoever depends on it is refused:", &self.unbuilt),
+            ("  NOT BUILT in this release; nobody is refused, things go on without it:", &self.ignored),
             (
                 "  placeholders taken to the letter; set the variables and list them in KEYRAFT_IMPORT_VARIABLES:",
                 &self.literals,
@@ -214,6 +228,9 @@ fn flows(image: &RealmImage, unbuilt: &mut Vec<String>) {
             None => unbuilt.push(format!("{door}: there is no flow {alias:?}; this door lets nobody in")),
         }
     }
+    if let Some(flow) = parts.flows.iter().find(|flow| flow.alias == realm.client_authentication_flow) {
+        walk(image, flow, &format!("clientAuthenticationFlow {:?}", flow.alias), &mut Vec::new(), unbuilt);
+    }
     for entry in &image.clients {
         for (door, id) in &entry.client.authentication_flow_binding_overrides {
             if let Some(flow) = parts.flows.iter().find(|flow| flow.id.as_str() == id) {
@@ -238,7 +255,8 @@ fn walk(image: &RealmImage, flow: &Flow, place: &str, seen: &mut Vec<FlowId>, un
             continue;
         }
         let name = execution.authenticator.as_deref().unwrap_or_default();
-        let steps_aside = STEP_ASIDE.contains(&name)
+        // Of the alternatives for clients each meets its own alone, and is reported with it.
+        let steps_aside = (STEP_ASIDE.contains(&name) || flow.provider_id == "client-flow")
             && execution.requirement == Requirement::Alternative
             && execution.config.is_none();
         if !AUTHENTICATORS.contains(&name) && !steps_aside {
@@ -280,21 +298,54 @@ fn clients(image: &RealmImage, unbuilt: &mut Vec<String>) {
         if client.authorization_services_enabled == Some(true) {
             unbuilt.push(format!("client {name:?}: authorization services are not built"));
         }
-        for mapper in &client.protocol_mappers {
-            mapper_of(&format!("client {name:?}"), mapper, unbuilt);
-        }
-    }
-    for scope in &image.parts.client_scopes {
-        for mapper in &scope.protocol_mappers {
-            mapper_of(&format!("client scope {:?}", scope.name), mapper, unbuilt);
-        }
     }
 }
 
-fn mapper_of(place: &str, mapper: &keyraft_model::ProtocolMapper, unbuilt: &mut Vec<String>) {
-    let kind = mapper.protocol_mapper.as_str();
-    if !mappers::TYPES.contains(&kind) {
-        unbuilt.push(format!("{place}: the mapper type {kind:?} of {:?} is not built", mapper.name));
+fn password_policies(image: &RealmImage, unbuilt: &mut Vec<String>) {
+    for policy in PasswordPolicy::unkept(image.parts.realm.password_policy.as_deref().unwrap_or_default()) {
+        unbuilt.push(format!("passwordPolicy: {policy:?} cannot be kept; no new password is accepted"));
+    }
+}
+
+/// What is not built and refuses nobody.
+fn ignored(image: &RealmImage) -> Vec<String> {
+    let mut ignored = Vec::new();
+    let linked = image.users.iter().filter(|entry| entry.user.federation_link.is_some());
+    let local =
+        linked.filter(|entry| entry.credentials.iter().any(|credential| credential.kind == "password"));
+    let names: Vec<_> = local.map(|entry| entry.user.username.clone()).collect();
+    if !names.is_empty() {
+        let names = few(&names);
+        ignored.push(format!(
+            "user federation: no directory is asked about {names}; the password kept here signs in"
+        ));
+    }
+    for key in image.parts.components.iter().filter(|component| component.provider_type == KEY_PROVIDER) {
+        if !matches!(KeyMaterial::from_component(|name| key.config(name)), Ok(Some(_))) {
+            let (name, kind) = (key.name.as_deref().unwrap_or_default(), &key.provider_id);
+            ignored.push(format!("key provider {name:?} ({kind}): its key cannot be read; other keys sign"));
+        }
+    }
+    for listener in image.parts.realm.events_listeners.iter().filter(|name| *name != LISTENER) {
+        ignored.push(format!("eventsListeners: {listener:?} is not built; it hears of no event"));
+    }
+    for client in image.clients.iter().map(|entry| &entry.client) {
+        mappers_of(&format!("client {:?}", client.client_id), &client.protocol_mappers, &mut ignored);
+    }
+    for scope in &image.parts.client_scopes {
+        mappers_of(&format!("client scope {:?}", scope.name), &scope.protocol_mappers, &mut ignored);
+    }
+    ignored
+}
+
+fn mappers_of(place: &str, all: &[keyraft_model::ProtocolMapper], ignored: &mut Vec<String>) {
+    for mapper in all {
+        let (kind, name) = (mapper.protocol_mapper.as_str(), &mapper.name);
+        if !mappers::TYPES.contains(&kind) {
+            ignored.push(format!(
+                "{place}: the mapper type {kind:?} of {name:?} is not built; tokens lack its claims"
+            ));
+        }
     }
 }
 
@@ -308,13 +359,17 @@ fn providers(image: &RealmImage, unbuilt: &mut Vec<String>) {
     if let Some(old) = image.parts.realm.rest.get("userFederationProviders").and_then(|list| list.as_array())
     {
         unbuilt.extend(old.iter().map(|provider| {
-            format!("user federation {:?} is not built", provider["displayName"].as_str().unwrap_or_default())
+            let name = provider["displayName"].as_str().unwrap_or_default();
+            format!("user federation {name:?} is not built; {DIRECTORY}")
         }));
     }
     for component in &image.parts.components {
         if component.provider_type.ends_with(".UserStorageProvider") {
             let name = component.name.as_deref().unwrap_or_default();
-            unbuilt.push(format!("user federation {name:?} ({}) is not built", component.provider_id));
+            unbuilt.push(format!(
+                "user federation {name:?} ({}) is not built; {DIRECTORY}",
+                component.provider_id
+            ));
         }
     }
 }

@@ -74,6 +74,11 @@ impl PasswordPolicy {
         Self::read(line.unwrap_or_default(), unkept).unwrap_or_default()
     }
 
+    /// The policies of a line that cannot be kept, as they are written.
+    pub fn unkept(line: &str) -> impl Iterator<Item = &str> {
+        line.split(" and ").map(str::trim).filter(|entry| Self::parse(entry).is_err())
+    }
+
     fn read(
         line: &str,
         on_fault: impl Fn(Name, String) -> Result<Option<(Name, Rule)>, String>,
