@@ -125,3 +125,24 @@ async fn an_imported_master_gets_the_first_administrator_unless_it_has_people() 
     }
     Ok(())
 }
+
+#[test]
+fn a_user_who_does_not_fit_is_named() -> Result<()> {
+    let site = Site::new()?;
+    let alice = json!({ "username": "alice", "email": "a@x.org" });
+    site.write("in/shop-realm.json", &json!({ "realm": "shop", "users": [alice] }))?;
+    for (bob, part) in [
+        (json!({ "username": "bob", "email": "A@x.org" }), r#""alice" and "bob" share "a@x.org""#),
+        (
+            json!({ "username": "bob", "enabled": [3] }),
+            r#"shop-users-1.json: $.users[0].enabled (user "bob")"#,
+        ),
+    ] {
+        site.write("in/shop-users-1.json", &json!({ "realm": "shop", "users": [bob] }))?;
+
+        let why = site.ends(1, "import --dir in", &[])?;
+
+        assert!(why.contains(part), "{why}");
+    }
+    Ok(())
+}

@@ -4,7 +4,7 @@ use keyraft_crypto::password::Hasher;
 use keyraft_model::UnixMs;
 use keyraft_store::{Db, Error as StoreError, Isolation, realms};
 
-use super::{IfThere, Prepared, Progress, Report, make_room, prepare, write};
+use super::{IfThere, Prepared, Progress, Report, make_room, prepare, users, write};
 use crate::{
     Error,
     bootstrap::{self, FirstAdmin},
@@ -55,6 +55,7 @@ impl Batch {
                 _ => realms.push(Ok(prepare(hasher, representation, now, progress).await?)),
             }
         }
+        realms.iter().flatten().try_for_each(|one| users::check_emails(&one.image))?;
         Ok(Self { realms, fresh_master: None, has_first_admin: false, if_there })
     }
 

@@ -156,7 +156,10 @@ pub(super) fn append_users(
     for member in ["users", Realm::FEDERATED_USERS] {
         for (place, user) in take_list(&mut more, member, path)?.into_iter().enumerate() {
             let path = format!("{path}: $.{member}[{place}]");
-            let user = members(user, &path)?;
+            let mut user = members(user, &path)?;
+            if member == "users" {
+                user.insert(users::PLACE.into(), path.into());
+            }
             let list = given.entry(member).or_insert_with(|| json!([])).as_array_mut();
             list.ok_or_else(|| wrong(&format!("$.{member}"), "is not an array"))?.push(Value::Object(user));
         }

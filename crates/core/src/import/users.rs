@@ -1,6 +1,6 @@
 //! Users with credentials, roles, groups and consents.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use keyraft_crypto::{Secret, password::Hash};
 use keyraft_model::{Consent, Credential, GroupId, Rest, RoleId, ScopeId, UnixMs, User, text::lower};
@@ -14,7 +14,7 @@ use super::{
 use crate::{
     Error,
     contents::PROTECTION,
-    image::{ClientImage, Representation, UserImage},
+    image::{ClientImage, RealmImage, Representation, UserImage},
 };
 
 /// Members of a user's representation that follow from others, or that nobody stores.
@@ -29,6 +29,9 @@ const DERIVED: [&str; 9] = [
     "applicationRoles",
     "serviceAccountClientId",
 ];
+
+/// Our own member of a user from a users file: where he stood, for messages.
+pub(super) const PLACE: &str = "_place";
 
 const OFFLINE: &str = "offline_access";
 
@@ -45,14 +48,37 @@ pub(super) fn build(
     let mut users: Vec<UserImage> = Vec::with_capacity(values.len());
     let (mut taken, mut ids) = (HashSet::new(), HashSet::new());
     for (place, value) in values.into_iter().enumerate() {
-        let path = format!("$.users[{place}]");
-        let image = user(members(value, &path)?, &path, names, now)?;
+        let path = value[PLACE].as_str().map_or_else(|| format!("$.users[{place}]"), str::to_owned);
+        let name = value["username"].as_str().map(str::to_owned);
+        let image = user(members(value, &path)?, &path, names, now).map_err(|error| match (error, name) {
+            (Error::Invalid { field, rule }, Some(name)) => wrong(&format!("{field} (user {name:?})"), &rule),
+            (other, _) => other,
+        })?;
         if !taken.insert(image.user.username.clone()) || !ids.insert(image.user.id.clone()) {
             return Err(wrong(&path, &format!("the user {:?} stands here twice", image.user.username)));
         }
         users.push(image);
     }
     Ok(users)
+}
+
+/// Refuses two users of one address by their names; the database would only say that some key is taken.
+pub(super) fn check_emails(image: &RealmImage) -> Result<(), Error> {
+    let realm = &image.parts.realm;
+    if realm.duplicate_emails_allowed {
+        return Ok(());
+    }
+    let mut owners = HashMap::new();
+    for User { username, email, .. } in image.users.iter().map(|entry| &entry.user) {
+        if let Some(email) = email
+            && let Some(other) = owners.insert(email, username)
+        {
+            let rule =
+                format!("{other:?} and {username:?} share {email:?}, and duplicateEmailsAllowed is off");
+            return Err(wrong(&format!("$.users of the realm {:?}", realm.realm), &rule));
+        }
+    }
+    Ok(())
 }
 
 /// Makes the service accounts of clients that have none, as Keycloak does after an import.
