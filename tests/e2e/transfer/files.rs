@@ -146,3 +146,36 @@ fn a_user_who_does_not_fit_is_named() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn a_slip_of_the_hand_is_refused_and_replaces_nothing() -> Result<()> {
+    let site = Site::new()?;
+    site.import(&json!({ "realm": "shop", "users": [{ "username": "alice" }] }))?;
+    site.write("shop-users-0.json", &json!({ "realm": "shop", "users": [{ "username": "bob" }] }))?;
+    site.write("twice.json", &json!([{ "realm": "shop" }, { "realm": "shop" }]))?;
+    std::fs::create_dir(site.path("empty"))?;
+
+    for (line, part) in [
+        ("import --file shop-users-0.json", "--dir"),
+        ("import --file twice.json", "stands here twice"),
+        ("import --dir empty", "no realm in empty"),
+    ] {
+        let why = site.ends(1, line, &[])?;
+        assert!(why.contains(part), "{why}");
+    }
+
+    assert_eq!(site.export("shop")?["users"][0]["username"], "alice");
+    Ok(())
+}
+
+#[test]
+fn an_export_of_nothing_is_no_backup() -> Result<()> {
+    let site = Site::new()?;
+
+    let why = site.ends(1, "export --file out.json", &[])?;
+
+    assert!(why.contains("nothing to export"), "{why}");
+    assert!(!site.path("out.json").exists());
+    assert_eq!(std::fs::read_dir(site.path("data")).into_iter().flatten().count(), 0);
+    Ok(())
+}

@@ -8,7 +8,11 @@
 //!
 //! No default is taken in silence, and none in the place of a variable that is set and merely not listed.
 
-use std::{collections::HashMap, fs, path::Path};
+use std::{
+    collections::{HashMap, HashSet},
+    fs,
+    path::Path,
+};
 
 use serde_json::Value;
 
@@ -103,7 +107,21 @@ pub fn needs_literal_import(contents: &Value) -> bool {
 /// # Errors
 /// [`Error::Invalid`] with the file, and line and column, of what cannot be read.
 pub fn read(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {
-    if path.is_dir() { read_folder(path, placeholders) } else { read_file(path, placeholders) }
+    let found = if path.is_dir() { read_folder(path, placeholders) } else { read_file(path, placeholders) }?;
+    let mut seen = HashSet::new();
+    for name in found.iter().filter_map(|realm| realm.get("realm")?.as_str()) {
+        // Its name alone tells it from a realm of nothing but users, which would replace the one that is there.
+        if realm_of_users(path) == Some(name) {
+            return Err(of_file(
+                path,
+                "is named as a file of users, not of a realm: import its folder with --dir",
+            ));
+        }
+        if !seen.insert(name) {
+            return Err(of_file(path, &format!("the realm {name:?} stands here twice")));
+        }
+    }
+    Ok(found)
 }
 
 fn read_folder(folder: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {

@@ -24,6 +24,7 @@ use serde_json::{Value, json};
 use super::offline;
 use crate::{
     cli::{Export, Users, complain, say},
+    config::Target,
     dev,
 };
 
@@ -31,6 +32,10 @@ use crate::{
 pub(super) fn run(options: Export) -> anyhow::Result<()> {
     let place = Place::of(&options)?;
     let config = offline::load(options.settings)?;
+    if let Ok(Target::Sqlite(file)) = config.database_target() {
+        // Opening would make one, and a backup of nothing would pass for a backup.
+        ensure!(file.exists(), "nothing to export: there is no database {}", file.display());
+    }
     super::runtime(&config)?.block_on(async {
         let (store, _) = offline::open(&config).await?;
         let mut images = Vec::new();
@@ -39,6 +44,7 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
             images.push(image.with_context(|| format!("there is no realm {name}"))?);
         }
         store.close().await;
+        ensure!(!images.is_empty(), "nothing to export: this database holds no realm");
         match &place {
             Place::File(path) => in_one_file(path, &images, options.realm.is_some(), options.users),
             Place::Folder(folder) => {

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use keyraft_core::{
     Core, bootstrap,
     image::Representation,
@@ -31,6 +31,7 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     let path = file.or(dir).context("neither --file nor --dir")?;
     let config = offline::load(settings)?;
     let given = files::read(&path, placeholders(&config).as_ref())?;
+    ensure!(!given.is_empty(), "there is no realm in {}", path.display());
     let if_there = if overwrite { IfThere::Replace } else { IfThere::Skip };
     super::runtime(&config)?.block_on(async {
         let (store, hasher) = offline::open(&config).await?;
