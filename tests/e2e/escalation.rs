@@ -4,6 +4,7 @@
 //! roles, groups, mappers and scopes. She tries each of them to give `impersonation` (and what includes it) to
 //! herself, to a friend, to a group, a role, a scope, a client, a token, to whoever another server sends. Every try is refused, and nobody has more afterwards.
 
+mod borrowed;
 mod further;
 mod judged;
 

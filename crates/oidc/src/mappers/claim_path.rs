@@ -17,10 +17,9 @@ pub(super) enum Reserved {
     Sub,
     Azp,
     Aud,
-    Sid,
     Acr,
     AuthTime,
-    /// The server's alone: no mapper may say when a token ends or who made it.
+    /// The server's alone: no mapper may say when a token ends, who made it, or whose session it is of.
     Untouchable,
 }
 
@@ -71,15 +70,14 @@ impl ClaimPath {
             "sub" => Reserved::Sub,
             "azp" => Reserved::Azp,
             "aud" => Reserved::Aud,
-            "sid" => Reserved::Sid,
             "acr" => Reserved::Acr,
             "auth_time" => Reserved::AuthTime,
             // Where role mappers write; a role mapper decides itself.
             "realm_access" | "resource_access" if self.0.len() > 1 => return None,
-            // Among them claims that bind a token to a key or to another token.
+            // Among them claims that bind a token to a key, a session or another token.
             "jti" | "typ" | "iat" | "exp" | "iss" | "scope" | "nonce" | "session_state" | "at_hash"
             | "c_hash" | "s_hash" | "realm_access" | "resource_access" | "allowed-origins" | "cnf"
-            | "events" | "aud_x" | "prov" | "reuse_id" => Reserved::Untouchable,
+            | "events" | "aud_x" | "prov" | "reuse_id" | "sid" => Reserved::Untouchable,
             _ => return None,
         };
         // A claim of the protocol has no members.
@@ -119,7 +117,6 @@ impl Reserved {
         match (self, claim) {
             (Self::Sub, Claim::Text(text)) => claims.sub = Some(text),
             (Self::Azp, Claim::Text(text)) => claims.azp = Some(text),
-            (Self::Sid, Claim::Text(text)) => claims.sid = Some(text),
             (Self::Acr, Claim::Text(text)) => claims.acr = Some(text),
             (Self::AuthTime, Claim::Number(secs)) => claims.auth_time = Some(secs),
             (Self::Aud, Claim::Text(text)) => claims.aud = vec![text],

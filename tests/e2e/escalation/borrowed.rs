@@ -1,0 +1,60 @@
+//! Nobody borrows the authority of another: not by a claim that names him, nor by taking his second factor away.
+
+use anyhow::{Context as _, Result};
+use http::Method;
+use serde_json::{Value, json};
+
+use super::Scene;
+use crate::{
+    keyraft,
+    shop::{Reply, Shop, claims},
+};
+
+async fn hard_code(shop: &Shop<'_>, claim: &str, value: &Value) -> Result<()> {
+    let mapper = json!({
+        "name": claim, "protocol": "openid-connect", "protocolMapper": "oidc-hardcoded-claim-mapper",
+        "config": { "claim.name": claim, "claim.value": value, "access.token.claim": "true" },
+    });
+    shop.realm.create(&format!("/clients/{}/protocol-mappers/models", shop.uuid), mapper).await.map(drop)
+}
+
+async fn reads_users(shop: &Shop<'_>, tokens: &Reply) -> Result<bool> {
+    let keyraft = shop.realm.keyraft();
+    let request = keyraft.http().get(format!("{}{}", keyraft.url(), shop.realm.path("/users")));
+    Ok(request.bearer_auth(tokens.text("access_token")?).send().await?.status().is_success())
+}
+
+#[tokio::test]
+async fn no_mapper_makes_a_token_somebody_elses() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let Scene { realm, management, .. } = Scene::set(&keyraft).await?;
+    let exchanges = json!({ "attributes": { "standard.token.exchange.enabled": "true" }, "defaultClientScopes": ["roles"] });
+    let (desk, mine) = (Shop::open(&realm, "desk").await?, Shop::open_with(&realm, "mine", exchanges).await?);
+    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let robot = keyraft.read(&realm.path(&format!("/clients/{}/service-account-user", desk.uuid))).await?;
+    let role = keyraft.read(&realm.path(&format!("/clients/{management}/roles/view-users"))).await?;
+    for id in [&alice.id, robot["id"].as_str().context("no service account")?] {
+        let path = realm.path(&format!("/users/{id}/role-mappings/clients/{management}"));
+        keyraft.admin(Method::POST, &path, Some(json!([role]))).await?;
+    }
+    let for_itself = [("grant_type", "client_credentials")];
+    let (hers, own) = (desk.sign_in(&alice).await?, mine.token(&for_itself).await?);
+    let exchange = [
+        ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
+        ("subject_token", own.text("access_token")?),
+        ("subject_token_type", "urn:ietf:params:oauth:token-type:access_token"),
+    ];
+
+    hard_code(&desk, "sid", &claims(hers.text("access_token")?)?["sid"]).await?;
+    hard_code(&mine, "sub", &robot["id"]).await?;
+    hard_code(&mine, "azp", &json!("desk")).await?;
+
+    let mut reads = Vec::new();
+    for tokens in
+        [hers, desk.sign_in(&bob).await?, mine.token(&for_itself).await?, mine.token(&exchange).await?]
+    {
+        reads.push(reads_users(&desk, &tokens).await?);
+    }
+    assert_eq!(reads, [true, false, false, false]);
+    Ok(())
+}
