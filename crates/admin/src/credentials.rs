@@ -19,6 +19,10 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/credentials/{id}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
+    // Without his second factor, his password is enough to become him.
+    if !cx.authority.covers_user(&cx.realm, &record) {
+        return Err(keyraft_core::Error::Denied("the user has more authority than the caller").into());
+    }
     let id = CredentialId::from(cx.parameter("credentialId"));
     let held = cx.core.credentials(&cx.realm.realm.id, &record.user.id).await?;
     if let Some(credential) = held.iter().find(|held| held.id == id) {

@@ -58,3 +58,17 @@ async fn no_mapper_makes_a_token_somebody_elses() -> Result<()> {
     assert_eq!(reads, [true, false, false, false]);
     Ok(())
 }
+
+#[tokio::test]
+async fn nobody_takes_a_credential_from_who_has_more() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let scene = Scene::set(&keyraft).await?;
+
+    for (user, status) in [(&scene.boss, 403), (&scene.friend, 204)] {
+        let held = keyraft.read(&scene.realm.path(&format!("/users/{user}/credentials"))).await?;
+        let path = format!("/users/{user}/credentials/{}", held[0]["id"].as_str().context("no credential")?);
+
+        assert_eq!(scene.tries(&Method::DELETE, &path, &json!({})).await?, status);
+    }
+    Ok(())
+}
