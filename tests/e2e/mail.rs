@@ -380,3 +380,22 @@ async fn the_settings_of_mail_can_be_tried_and_the_password_stays_where_it_is() 
     assert!(!keyraft.whole_log().contains("s3cret"));
     Ok(())
 }
+
+#[tokio::test]
+async fn a_link_does_no_more_than_was_mailed() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm_with(&keyraft, "more", &mailbox).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let path = realm.path(&format!("/users/{}/execute-actions-email?client_id=shop", alice.id));
+    keyraft.admin(Method::PUT, &path, Some(json!(["VERIFY_EMAIL"]))).await?;
+    let mut agent = Agent::new(&keyraft);
+    let link = agent.open(&mailbox.get(0).await?.link()?).await?.link("action-token")?;
+    let other = agent.open(&shop.authorize(&[("kc_action", "UPDATE_PASSWORD")])?).await?.form()?.action;
+
+    let own = parameter(&Url::parse(&link)?, "client_data")?;
+    let page = agent.open(&link.replace(&own, &parameter(&other, "client_data")?)).await?;
+
+    assert!(page.body.contains("Your account has been updated."), "{}", page.body);
+    Ok(())
+}

@@ -167,3 +167,35 @@ async fn a_password_alone_adds_no_second_device() -> Result<()> {
     assert_eq!(acr(&shop, &set_up(&mut agent, &page).await?.1).await?, "1");
     Ok(())
 }
+
+#[tokio::test]
+async fn a_name_beside_a_cookie_is_no_fresh_proof() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let level = configured("conditional-level-of-authentication", "REQUIRED", "one");
+    let flows = [
+        flow("named", true, vec![step("auth-username-form", "REQUIRED"), part("first", "CONDITIONAL")]),
+        flow("first", false, vec![level, step("auth-password-form", "REQUIRED")]),
+    ];
+    let configs = [config("one", json!({ "loa-condition-level": "1", "loa-max-age": "600" }))];
+    let settings =
+        json!({ "authenticationFlows": flows, "authenticatorConfig": configs, "browserFlow": "named" });
+    let realm = keyraft.realm("named", settings).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let (mut agent, mut thief) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
+    let proven = claims(tokens.text("id_token")?)?["auth_time"].clone();
+    while claims(shop.refresh(tokens.text("refresh_token")?).await?.text("id_token")?)?["iat"] == proven {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+
+    let page = thief.open(&shop.authorize(&[])?).await?;
+    let next = try_password(&mut thief, &page, "alice", "").await?.form()?.action;
+    for (name, value) in agent.cookies().into_iter().filter(|(name, _)| !name.contains("browser")) {
+        thief.plant("localhost", &name, &value);
+    }
+    let back = thief.open(next.as_str()).await?;
+
+    let tokens = shop.redeem(&parameter(&back.url, "code")?).await?;
+    assert_eq!(claims(tokens.text("id_token")?)?["auth_time"], proven);
+    Ok(())
+}

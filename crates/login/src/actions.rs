@@ -104,7 +104,9 @@ fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
     if PasswordPolicy::of(realm.password_policy.as_deref()).has_expired(credentials, journey.now) {
         names.insert("UPDATE_PASSWORD".into());
     }
+    // A link that signs nobody in does what was mailed, whatever request is put beside it.
     if let Some(asked) = &journey.request.action
+        && journey.tab.link.as_ref().is_none_or(|link| !link.ends_here)
         && journey.tab.action_status.is_none()
         && Action::parse(asked).is_none_or(Action::may_be_asked_for)
     {

@@ -53,6 +53,18 @@ pub struct TabPlace<'a> {
     pub browser: &'a str,
     /// The tab's id, as in form actions.
     pub tab_id: &'a str,
+    /// The level of authentication that its request asks for.
+    pub level: Option<i64>,
+    /// The action that its request asks for; empty for none.
+    pub action: &'a str,
+}
+
+impl<'a> TabPlace<'a> {
+    /// Of a tab that serves that request. What was proven for one level or action is void beside another request's
+    /// `client_data`: half of a level would else pass for the whole.
+    pub fn new(browser: &'a str, tab_id: &'a str, request: &'a LoginRequest) -> Self {
+        Self { browser, tab_id, level: request.level, action: request.action.as_deref().unwrap_or_default() }
+    }
 }
 
 /// Which of the realm's flows somebody walks.
@@ -241,7 +253,8 @@ fn request_aad(place: Place<'_>) -> Vec<u8> {
 }
 
 fn tab_aad(place: Place<'_>, at: TabPlace<'_>) -> Vec<u8> {
-    aad(&["tab", place.realm.as_str(), place.client_id, at.browser, at.tab_id])
+    let level = at.level.map(|level| level.to_string()).unwrap_or_default();
+    aad(&["tab", place.realm.as_str(), place.client_id, at.browser, at.tab_id, &level, at.action])
 }
 
 /// Length-prefixed, so that no two lists of parts read alike.
@@ -260,7 +273,7 @@ mod tests {
 
     use super::*;
 
-    const AT: TabPlace<'static> = TabPlace { browser: "b", tab_id: "t" };
+    const AT: TabPlace<'static> = TabPlace { browser: "b", tab_id: "t", level: None, action: "" };
 
     fn sealing() -> Sealing {
         Sealing::new(&DataKeys::new(vec![DataKey::generate()]).expect("one key"))
@@ -296,6 +309,8 @@ mod tests {
         assert_eq!(sealing.open_tab(place, AT, &cookie, UnixMs(9)), Some(tab));
         assert_eq!(sealing.open_tab(place, AT, &cookie, UnixMs(10)), None);
         assert_eq!(sealing.open_tab(place, TabPlace { browser: "x", ..AT }, &cookie, UnixMs(9)), None);
+        assert_eq!(sealing.open_tab(place, TabPlace { level: Some(1), ..AT }, &cookie, UnixMs(9)), None);
+        assert_eq!(sealing.open_tab(place, TabPlace { action: "x", ..AT }, &cookie, UnixMs(9)), None);
         assert_eq!(sealing.open_tab(place, TabPlace { tab_id: "x", ..AT }, &cookie, UnixMs(9)), None);
     }
 

@@ -142,7 +142,7 @@ impl Journey {
         }
         let now = core.sessions.view().await?.now();
         let place = Place { realm: &browser.realm.realm.id, client_id: &request.client_id };
-        let at = TabPlace { browser: browser_id, tab_id };
+        let at = TabPlace::new(browser_id, tab_id, request);
         let cookie = browser.cookies.get_part(TAB, tab_id);
         let tab = cookie.and_then(|cookie| login.parts().sealing.open_tab(place, at, cookie, now));
         let mut tab = tab.unwrap_or_default();
@@ -168,7 +168,7 @@ impl Journey {
     }
 
     pub(crate) fn at(&self) -> TabPlace<'_> {
-        TabPlace { browser: &self.browser_id, tab_id: &self.tab_id }
+        TabPlace::new(&self.browser_id, &self.tab_id, &self.request)
     }
 
     /// What comes next, whatever that is.

@@ -55,7 +55,9 @@ impl Journey {
 
     /// Whether the person proved something in this login, instead of being signed in already.
     pub(crate) fn is_fresh(&self) -> bool {
-        self.tab.user.is_some() && !self.tab.proven.is_empty()
+        // A name that was typed beside the session's cookie renews nothing.
+        let needs_secret = self.tab.door == Door::SignIn && self.continued().is_some();
+        self.tab.user.is_some() && self.tab.proven.values().any(|kind| !needs_secret || !kind.is_empty())
     }
 
     pub(crate) async fn load_credentials(&mut self) -> Result<(), Error> {
