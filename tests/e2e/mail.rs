@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use url::Url;
 
 use crate::{
+    flows::{flow, step},
     keyraft,
     shop::{REDIRECT, Shop, parameter},
 };
@@ -397,5 +398,29 @@ async fn a_link_does_no_more_than_was_mailed() -> Result<()> {
     let page = agent.open(&link.replace(&own, &parameter(&other, "client_data")?)).await?;
 
     assert!(page.body.contains("Your account has been updated."), "{}", page.body);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_reset_that_asks_for_a_code_goes_on_to_the_new_password() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
+    let steps =
+        ["reset-credentials-choose-user", "reset-credential-email", "auth-otp-form", "reset-password"];
+    let settings = json!({
+        "smtpServer": mailbox.settings(), "resetPasswordAllowed": true, "resetCredentialsFlow": "careful",
+        "authenticationFlows": [flow("careful", true, steps.map(|name| step(name, "REQUIRED")).into())],
+    });
+    let realm = keyraft.realm("careful", settings).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    forget(&mut agent, &shop, "alice").await?;
+
+    let mut form = agent.open(&mailbox.get(0).await?.link()?).await?.form()?;
+    form.fill("otp", &code_now(&alice.otp_secret));
+    let page = agent.send(&form).await?;
+    let done = choose(&mut agent, &page, "alice likes the sea").await?;
+
+    assert!(parameter(&done.url, "code").is_ok(), "{} {}", done.url, done.body);
     Ok(())
 }

@@ -159,8 +159,7 @@ async fn reset(mut journey: Journey, followed: Followed) -> Result<Response, Err
             Ok(Next::Ask(execution, Authenticator::ResetChooseUser | Authenticator::ResetEmail)) => {
                 prove(&mut journey, &execution, Some(&followed.user), "").await?;
             }
-            Ok(Next::Ask(..)) => break,
-            Ok(Next::Done) => {
+            Ok(Next::Ask(..) | Next::Done) => {
                 journey.tab.owed = match journey.owed() {
                     Ok(owed) => owed,
                     Err(refusal) => return Ok(journey.refuse(&refusal).await),

@@ -91,9 +91,10 @@ impl Journey {
     /// The endpoint that shows and takes the steps of the flow that is walked.
     pub(crate) fn endpoint(&self) -> &'static str {
         match self.tab.door {
-            Door::SignIn | Door::Link => "authenticate",
-            Door::ResetCredentials => "reset-credentials",
-            Door::Registration => "registration",
+            // Their own addresses begin anew.
+            Door::ResetCredentials if self.tab.proven.is_empty() => "reset-credentials",
+            Door::Registration if self.tab.proven.is_empty() => "registration",
+            Door::SignIn | Door::Link | Door::ResetCredentials | Door::Registration => "authenticate",
         }
     }
 }
