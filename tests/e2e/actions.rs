@@ -210,3 +210,28 @@ async fn the_code_of_a_set_up_signs_nobody_in() -> Result<()> {
     assert_eq!(shop.token(&again).await?.refusal(), (400, "invalid_grant"));
     Ok(())
 }
+
+#[tokio::test]
+async fn the_form_of_an_action_lasts_for_its_own_lifespan() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let policy = json!({ "passwordPolicy": "maxAuthAge(3)" });
+    let realm = keyraft.realm("slow", policy).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let (asked, mut agent) = (shop.authorize(&[("kc_action", "UPDATE_PASSWORD")])?, Agent::new(&keyraft));
+    shop.code(&mut agent, &alice).await?;
+    let (mut form, begun) = (agent.open(&asked).await?.form()?, Instant::now());
+    form.fields = vec![("password-new".to_owned(), "typed slowly".to_owned())];
+    while !agent.clone().open(&asked).await?.form()?.has("password") {
+        ensure!(begun.elapsed() < Duration::from_secs(20), "the proof never grows old");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+
+    realm.change(json!({ "accessCodeLifespanUserAction": 1 })).await?;
+    let late = agent.clone().send(&form).await?;
+    realm.change(json!({ "accessCodeLifespanUserAction": 300 })).await?;
+    let in_time = agent.send(&form).await?;
+
+    assert!(late.form()?.has("password"), "{}", late.body);
+    assert_eq!(parameter(&in_time.url, "kc_action_status")?, "success");
+    Ok(())
+}

@@ -132,12 +132,17 @@ pub struct Tab {
     pub link: Option<FollowedLink>,
     /// The mail that was sent for an action.
     pub mailed: Option<Mailed>,
+    /// When the page of the action that is due was shown last.
+    pub shown: Option<UnixMs>,
+    /// The session that was recent enough for the action that is asked for: it stays so while the person types.
+    pub recent: Option<String>,
 }
 
 impl Tab {
     /// Whether there is nothing to remember: a stranger at the page has no cookie.
     pub fn is_blank(&self) -> bool {
-        self.proven.is_empty() && self.action_status.is_none() && self.link.is_none() && self.mailed.is_none()
+        let is_acting = self.shown.is_some() || self.recent.is_some() || self.action_status.is_some();
+        self.proven.is_empty() && !is_acting && self.link.is_none() && self.mailed.is_none()
     }
 
     /// Its part that the flow walks on.

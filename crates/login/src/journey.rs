@@ -111,8 +111,9 @@ impl Journey {
         self.browser.realm.scopes_of(&self.request.scopes).map(|scope| scope.name.clone()).collect()
     }
 
-    /// Notes that an action which the application asked for is done.
+    /// Notes that an action is done.
     pub(crate) fn note_done(&mut self, alias: &str) {
+        self.tab.shown = None;
         self.tab.owed.retain(|owed| owed != alias);
         if self.request.action.as_deref() == Some(alias) {
             self.tab.action_status = Some("success".to_owned());

@@ -3,11 +3,13 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::Error;
+use keyraft_model::DurationMs;
 use keyraft_web::Fields;
 
 use crate::{
     actions::{self, Done, Prepared},
     arrival::{Arrived, Submitted},
+    auth_session::Door,
     consent,
     journey::{Journey, Next},
     view::{self, Notice},
@@ -21,6 +23,9 @@ pub(crate) async fn show(mut arrived: Arrived) -> Response {
 
 /// What is due may have changed since the address was made; the page is always of what is due now.
 async fn page(journey: &mut Journey) -> Result<Option<Response>, Error> {
+    if is_late(journey) {
+        return begin_anew(journey).await;
+    }
     if journey.step().await? != Ok(Next::Done) {
         return Ok(None);
     }
@@ -43,6 +48,9 @@ pub(crate) async fn submit(Submitted { mut arrived, form }: Submitted) -> Respon
 }
 
 async fn take(journey: &mut Journey, query: &Fields, form: &Fields) -> Result<Option<Response>, Error> {
+    if is_late(journey) {
+        return begin_anew(journey).await;
+    }
     let is_ours = journey.is_session_code(query.filled("session_code"));
     if !is_ours || journey.step().await? != Ok(Next::Done) {
         return Ok(None);
@@ -58,4 +66,15 @@ async fn take(journey: &mut Journey, query: &Fields, form: &Fields) -> Result<Op
         Done::Stale => Ok(Some(view::error(journey, StatusCode::BAD_REQUEST, "expiredActionMessage"))),
         Done::Answered(response) => Ok(Some(*response)),
     }
+}
+
+/// Whether the page stood open for longer than `accessCodeLifespanUserAction`: somebody else may sit before it by now.
+fn is_late(journey: &Journey) -> bool {
+    let lifespan = DurationMs::from_secs(journey.browser.realm.realm.access_code_lifespan_user_action.max(1));
+    journey.tab.shown.is_some_and(|shown| journey.now.since(shown) > lifespan)
+}
+
+async fn begin_anew(journey: &mut Journey) -> Result<Option<Response>, Error> {
+    journey.enter_new_tab(Door::SignIn);
+    Box::pin(journey.next_saying(Notice::Expired)).await.map(Some)
 }

@@ -37,6 +37,11 @@ impl Journey {
 
     /// The page of a required action that is due.
     pub(crate) fn action_page(&mut self, action: Action, notice: &Notice) -> Response {
+        // A mail has a lifespan of its own.
+        self.tab.shown = (action != Action::VerifyEmail).then_some(self.now);
+        if self.request.action.is_some() && !self.needs_fresh_proof() {
+            self.tab.recent = self.continued().map(|identity| identity.session.sid.clone());
+        }
         self.keep_tab();
         self.with_cookies(view::action(self, action, notice))
     }

@@ -92,6 +92,9 @@ impl Journey {
     /// signed in must not take the account over. For a new password the password policy comes first, as in Keycloak.
     fn max_age_of_action(&self) -> Option<i64> {
         let (realm, alias) = (&self.browser.realm, self.request.action.as_deref()?);
+        if self.identity.as_ref().is_some_and(|found| self.tab.recent.as_ref() == Some(&found.session.sid)) {
+            return None;
+        }
         let action = realm.required_actions.iter().find(|known| known.enabled && known.alias == alias)?;
         let policy =
             realm.realm.password_policy.as_deref().filter(|_| alias == Action::UpdatePassword.alias());
