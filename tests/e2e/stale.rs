@@ -127,3 +127,19 @@ async fn an_old_form_gets_nothing_that_its_client_has_since_ruled_out() -> Resul
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_realm_that_wants_https_takes_no_password_without() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("plain", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let page = agent.open(&shop.authorize(&[])?).await?;
+
+    realm.change(json!({ "sslRequired": "all" })).await?;
+    let refused = try_password(&mut agent, &page, "alice", &alice.password).await?;
+
+    assert_eq!(refused.status, 400);
+    assert!(refused.body.contains("HTTPS required"), "{}", refused.body);
+    Ok(())
+}

@@ -9,7 +9,7 @@ use axum::{
     extract::{FromRequest, FromRequestParts, Path, Request},
     response::Response,
 };
-use http::{HeaderMap, request::Parts};
+use http::{HeaderMap, StatusCode, request::Parts};
 use keyraft_core::{ClientView, Error, RealmView};
 use keyraft_web::{CookieJar, Fields, Form, Query, RequestOrigin, extract::Locales};
 
@@ -52,7 +52,13 @@ impl FromRequestParts<Login> for Arrival {
         type Asked = (Path<String>, Query, RequestOrigin, HeaderMap);
         let (Path(name), Query(query), origin, headers) = Asked::from_request_parts(parts, login).await?;
         match login.parts().core.realm(&name).await {
-            Ok(Some(realm)) => Ok(Self { realm, query, headers, origin }),
+            Ok(Some(realm)) => {
+                let arrival = Self { realm, query, headers, origin };
+                if arrival.origin.is_secure_enough(&arrival.realm.realm) {
+                    return Ok(arrival);
+                }
+                Err(view::error_at(&arrival, StatusCode::BAD_REQUEST, "httpsRequiredMessage"))
+            }
             Ok(None) => Err(view::no_realm(&headers)),
             Err(error) => Err(view::unavailable_without_realm(&headers, origin.at, &error)),
         }

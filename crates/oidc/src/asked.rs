@@ -1,6 +1,5 @@
 //! What every endpoint reads of a request first: which realm, by which name, and what the caller sent along.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::{FromRequestParts, RawPathParams};
@@ -40,11 +39,7 @@ impl Asked {
 
     /// Whether the realm is content with how the request came: over https, or from where it need not.
     pub fn is_secure_enough(&self) -> bool {
-        if self.origin.https {
-            return true;
-        }
-        let required = |what| self.realm.realm.ssl_required.eq_ignore_ascii_case(what);
-        required("none") || !required("all") && is_local(self.origin.client_ip)
+        self.origin.is_secure_enough(&self.realm.realm)
     }
 
     /// The value of a header that comes at most once; two of it count as unreadable.
@@ -88,12 +83,4 @@ fn unavailable(error: &keyraft_core::Error, parts: &Parts, id: Option<RequestId>
     let mut response = failure::internal(&parts.headers, id);
     *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
     response
-}
-
-/// Addresses from which `external` does not ask for https: the machine itself and private networks.
-fn is_local(ip: IpAddr) -> bool {
-    match ip.to_canonical() {
-        IpAddr::V4(ip) => ip.is_loopback() || ip.is_private() || ip.is_link_local(),
-        IpAddr::V6(ip) => ip.is_loopback() || ip.is_unique_local() || ip.is_unicast_link_local(),
-    }
 }

@@ -98,6 +98,12 @@ impl Names {
         realm.frontend_url().map_or(&self.base, |url| url.trim_end_matches('/'))
     }
 
+    /// Whether the realm's `sslRequired` is content with how the request came: over https, or from where it need not.
+    pub fn is_secure_enough(&self, realm: &Realm) -> bool {
+        let required = |what| realm.ssl_required.eq_ignore_ascii_case(what);
+        self.https || required("none") || !required("all") && is_local(self.client_ip)
+    }
+
     /// The issuer of a realm: `{base}/realms/{realm}`.
     pub fn issuer(&self, realm: &Realm) -> String {
         format!("{}/realms/{}", self.realm_base(realm), segment(&realm.realm))
@@ -116,6 +122,14 @@ impl Names {
     /// The path of a realm on this server, for cookies and relative links: `/realms/{realm}`.
     pub fn realm_path(&self, realm: &Realm) -> String {
         format!("{}/realms/{}", self.root, segment(&realm.realm))
+    }
+}
+
+/// Addresses from which `external` does not ask for https: the machine itself and private networks.
+fn is_local(ip: IpAddr) -> bool {
+    match ip.to_canonical() {
+        IpAddr::V4(ip) => ip.is_loopback() || ip.is_private() || ip.is_link_local(),
+        IpAddr::V6(ip) => ip.is_loopback() || ip.is_unique_local() || ip.is_unicast_link_local(),
     }
 }
 
