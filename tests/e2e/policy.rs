@@ -321,3 +321,39 @@ async fn the_token_endpoint_names_what_is_not_built_in_events_alone() -> Result<
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_secret_whose_time_is_over_proves_nothing() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("aged", json!({})).await?;
+    let shop =
+        Shop::open_with(&realm, "shop", json!({ "attributes": { "client.secret.expiration.time": "1000" } }))
+            .await?;
+    let own = [("grant_type", "client_credentials")];
+
+    assert_eq!(shop.token(&own).await?.refusal(), (401, "unauthorized_client"));
+
+    let path = realm.path(&format!("/clients/{}", shop.uuid));
+    keyraft
+        .admin(Method::PUT, &path, Some(json!({ "name": "Shop", "serviceAccountsEnabled": true })))
+        .await?;
+    assert_eq!(shop.token(&own).await?.status, 200);
+    Ok(())
+}
+
+#[tokio::test]
+async fn pkce_is_not_asked_for_where_there_is_no_code() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("implicit", json!({})).await?;
+    let client =
+        json!({ "implicitFlowEnabled": true, "attributes": { "pkce.code.challenge.method": "S256" } });
+    let (shop, alice) = (Shop::open_with(&realm, "shop", client).await?, realm.person("alice").await?);
+
+    for (kind, answer) in [("id_token", "id_token="), ("code id_token", "error=invalid_request")] {
+        let request = shop.authorize(&[("response_type", kind), ("nonce", "n")])?;
+        let back = Agent::new(&keyraft).sign_in(&request, &alice).await?;
+
+        assert!(back.fragment().is_some_and(|fields| fields.contains(answer)), "{back}");
+    }
+    Ok(())
+}

@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::{
     keyraft,
     login::try_password,
-    shop::{Shop, claims, parameter},
+    shop::{REDIRECT, Shop, claims, parameter},
 };
 
 #[tokio::test]
@@ -153,5 +153,23 @@ async fn a_new_password_that_ends_other_sessions_is_told_by_the_subject_that_eac
     }
     assert_eq!(claims(&ear.told()[0])?["sub"], elsewhere["sub"]);
     assert_ne!(elsewhere["sub"], alice.id);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_client_may_have_the_end_confirmed_by_a_page() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("confirmed", json!({})).await?;
+    let client =
+        json!({ "attributes": { "logout.confirmation.enabled": "true", "post.logout.redirect.uris": "+" } });
+    let (shop, alice) = (Shop::open_with(&realm, "shop", client).await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
+    let out = format!("{}?id_token_hint={}", realm.endpoint("logout"), tokens.text("id_token")?);
+
+    let page = agent.open(&format!("{out}&post_logout_redirect_uri={REDIRECT}&state=s")).await?;
+
+    assert_eq!(page.link(REDIRECT)?, format!("{REDIRECT}?state=s"));
+    assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
     Ok(())
 }

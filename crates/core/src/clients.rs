@@ -31,6 +31,8 @@ const SERVICE_ACCOUNT_SCOPE: &str = "service_account";
 
 /// When the secret was made, in Unix seconds.
 const SECRET_TIME: &str = "client.secret.creation.time";
+/// When it ends, in Unix seconds. As in Keycloak without a policy of rotation, any change of the client takes it away.
+pub const SECRET_END: &str = "client.secret.expiration.time";
 /// Whether authority over a realm is made of the client's roles.
 const OF_REALM: &str = "realm_client";
 
@@ -212,6 +214,7 @@ impl Core {
         self.change_client(realm, &view.client.id, |client| {
             client.secret = Some(secret.clone());
             client.attributes.insert(SECRET_TIME.to_owned(), now.secs().to_string());
+            client.attributes.retain(|name, _| name != SECRET_END);
             forget_rotated_secret(client);
             Ok(())
         })
@@ -439,6 +442,7 @@ fn changed_client(realm: &RealmView, current: &Client, given: &Rest, now: UnixMs
         client.secret = Some(random::alphanumeric(SECRET_LENGTH));
         client.attributes.insert(SECRET_TIME.to_owned(), now.secs().to_string());
     }
+    client.attributes.retain(|name, _| name != SECRET_END);
     if client.service_accounts_enabled && !current.service_accounts_enabled {
         add_service_scope(realm, &mut client);
     }

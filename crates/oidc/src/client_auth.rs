@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use http::{StatusCode, header};
 use keyraft_core::ClientView;
+use keyraft_model::UnixMs;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::Oidc;
@@ -153,7 +154,7 @@ pub async fn authenticate(
         },
     };
     let client = find(oidc, asked, presented.client_id).await?;
-    prove(&client, &presented)?;
+    prove(&client, &presented, asked.origin.at)?;
     Ok(client)
 }
 
@@ -169,11 +170,11 @@ async fn find(oidc: &Oidc, asked: &Asked, client_id: &str) -> Result<Arc<ClientV
 }
 
 /// Holds a client to the way in which its settings say that it proves itself.
-fn prove(client: &ClientView, presented: &Presented<'_>) -> Result<(), ClientAuthError> {
+fn prove(client: &ClientView, presented: &Presented<'_>, now: UnixMs) -> Result<(), ClientAuthError> {
     let client = &client.client;
     if !client.public_client {
         match client.client_authenticator_type.as_str() {
-            "client-secret" | "" => secret::prove(client, presented)?,
+            "client-secret" | "" => secret::prove(client, presented).and(secret::check_age(client, now))?,
             "client-jwt" | "client-secret-jwt" => return Err(ClientAuthError::AssertionMissing),
             // Certificates and foreign identity providers are not served.
             other => return Err(ClientAuthError::NotServed(other.to_owned())),

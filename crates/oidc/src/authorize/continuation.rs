@@ -163,7 +163,9 @@ impl Continuation {
     /// Whether the client has come to need PKCE or a level of authentication that were not asked for then.
     pub fn asks_too_little(&self, browser: &Browser, request: &LoginRequest) -> bool {
         let Browser { realm, client, .. } = browser;
-        let lacks_pkce = self.challenge.is_none() && gates::required_method(realm, client).is_some();
+        let lacks_pkce = self.challenge.is_none()
+            && !gates::is_implicit(self.kind())
+            && gates::required_method(realm, client).is_some();
         self.is_asked() && (lacks_pkce || request.level < acr::minimum(&realm.realm, &client.client))
     }
 

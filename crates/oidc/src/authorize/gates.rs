@@ -215,7 +215,10 @@ pub fn pass(
         Err((code, description)) => return Err(AuthorizeError::Told(back, code, description)),
     };
     let view = View { asked, client, request, kind };
-    let passed = GATES.iter().try_for_each(|gate| gate(&view)).and_then(|()| proof(asked, client, request));
+    let passed = GATES
+        .iter()
+        .try_for_each(|gate| gate(&view))
+        .and_then(|()| if is_implicit(kind) { Ok(Method::Plain) } else { proof(asked, client, request) });
     match passed {
         Ok(method) => Ok(Passed { back, kind, method }),
         Err((code, description)) => Err(AuthorizeError::Told(back, code, description)),
@@ -329,6 +332,11 @@ fn resource(view: &View<'_>) -> Result<(), Shut> {
         )),
         Some(_) | None => Ok(()),
     }
+}
+
+/// Whether tokens are asked for and no code, which is all that PKCE protects.
+pub(super) fn is_implicit(kind: ResponseType) -> bool {
+    kind.is_front_channel() && !kind.code
 }
 
 /// The `code_challenge_method` that a client has to use, by its settings or the realm's policies.

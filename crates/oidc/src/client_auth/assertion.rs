@@ -14,7 +14,7 @@ use keyraft_model::{Client, DurationMs};
 use keyraft_wire::oauth::{ErrorCode, Params};
 use serde_json::{Map, Value};
 
-use super::{ClientAuthError, find};
+use super::{ClientAuthError, find, secret};
 use crate::Oidc;
 use crate::asked::Asked;
 use crate::client_keys::{self, SYMMETRIC};
@@ -118,6 +118,7 @@ pub(super) async fn authenticate(
             verify(&keys, &allowed(&client.client, &ASYMMETRIC), assertion)?
         }
         "client-secret-jwt" if client.client.is_confidential() => {
+            secret::check_age(&client.client, asked.origin.at)?;
             verify_by_secret(&client.client, assertion)?
         }
         _ => return Err(ClientAuthError::WrongProof),

@@ -1,7 +1,7 @@
 //! A shared secret, by HTTP Basic or in the body (RFC 6749 section 2.3.1).
 
 use keyraft_crypto::{Secret, encoding};
-use keyraft_model::Client;
+use keyraft_model::{Client, UnixMs};
 
 use super::{ClientAuthError, Presented};
 
@@ -30,6 +30,14 @@ impl Basic {
 fn decode(text: &str) -> Option<String> {
     let spaced = text.replace('+', " ");
     percent_encoding::percent_decode_str(&spaced).decode_utf8().ok().map(std::borrow::Cow::into_owned)
+}
+
+/// Refuses a secret whose time is over, as a wrong one.
+pub(super) fn check_age(client: &Client, now: UnixMs) -> Result<(), ClientAuthError> {
+    match client.attribute_number(keyraft_core::clients::SECRET_END) {
+        Some(end) if end > 0 && end < now.secs() => Err(ClientAuthError::WrongProof),
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Compares the secret in constant time, so that its beginning cannot be guessed by the clock.

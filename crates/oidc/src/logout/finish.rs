@@ -42,9 +42,13 @@ impl Leaving<'_> {
                 .with_some("state", wish.state.as_deref())
                 .address(uri, ResponseMode::Query)
         });
+        let confirms = wish
+            .client
+            .as_ref()
+            .is_some_and(|client| client.client.is_attribute("logout.confirmation.enabled"));
         let response = match (&frames[..], next) {
-            ([], Some(next)) => redirect(StatusCode::FOUND, &next),
-            ([], None) => self.say(wish.client.as_deref()),
+            ([], Some(next)) if !confirms => redirect(StatusCode::FOUND, &next),
+            ([], next) => self.say(wish.client.as_deref(), next),
             (_, next) => self.tell(&frames, next.as_deref()),
         };
         Ok(with_cookies(&self.cookies, response))
@@ -108,14 +112,15 @@ impl Leaving<'_> {
         Page::new(&page, &t).policy(policy).into_response()
     }
 
-    /// The page that says that it is done.
-    fn say(&self, client: Option<&ClientView>) -> Response {
+    /// The page that says that it is done, with a link to `next` or else to the client.
+    fn say(&self, client: Option<&ClientView>, next: Option<String>) -> Response {
         let t = pages::texts(self.asked, self.query);
         let name = client.map(|client| t.resolve(client.client.title()).into_owned());
         let frame =
             Frame::new(&t, self.asked.realm.realm.title(), &self.asked.origin.root).to(name.as_deref());
         let heading = t.get("successLogout");
-        let home = client.and_then(|client| {
+        let home = next.or_else(|| {
+            let client = client?;
             let (root, base) = (client.client.root_url.as_deref(), client.client.base_url.as_deref());
             redirect_uri::home(root, base, self.asked.base_url())
         });
