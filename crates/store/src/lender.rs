@@ -14,7 +14,7 @@ use std::{
 };
 
 use sqlx::{
-    PgPool, Postgres,
+    Executor as _, PgPool, Postgres,
     pool::{PoolConnection, PoolOptions},
     postgres::{PgConnectOptions, PgPoolOptions},
 };
@@ -35,6 +35,9 @@ const MOST: Duration = Duration::from_secs(30);
 /// A connection that cannot be tidied up in this time is closed.
 const RETURN: Duration = Duration::from_secs(1);
 const ALIVE: Sql = crate::migrate::PING;
+/// PostgreSQL compiles a plan that it believes to be costly. Among millions of users it believes that of searches in
+/// partial indexes, and compiles for a third of a second what it then runs in a millisecond.
+const NO_JIT: &str = "SET jit = off";
 
 /// The pool, since when its connections are good, and when one of them last brought an answer.
 #[derive(Clone, Debug)]
@@ -67,6 +70,15 @@ impl Lender {
         let options: PoolOptions<Postgres> = options.before_acquire(move |_, about| {
             let is_good = !suspected.falls_on(about.age);
             Box::pin(async move { Ok(is_good) })
+        });
+        let options = options.after_connect(|connection, _| {
+            Box::pin(async move {
+                match connection.execute(NO_JIT).await {
+                    // A database that does not know the setting has no such compiler.
+                    Ok(_) | Err(sqlx::Error::Database(_)) => Ok(()),
+                    Err(error) => Err(error),
+                }
+            })
         });
         Self { pool: options.connect_lazy_with(to), suspicion, heard: Arc::default() }
     }

@@ -13,7 +13,8 @@ use std::{
 
 use keyraft_model::RealmId;
 use keyraft_store::{
-    Db, Settings, UserQuery, credentials, groups, role_lists, role_lists::RolesOf, roles, statements, users,
+    Db, Settings, Source as _, UserQuery, credentials, groups, role_lists, role_lists::RolesOf, roles,
+    statements, users,
 };
 use sqlx::{
     AssertSqlSafe, Connection as _, Executor as _, PgConnection, Row as _, Statement as _, TypeInfo as _,
@@ -218,4 +219,13 @@ async fn no_read_of_users_walks_a_table_and_no_page_is_cut() {
     assert_eq!((last.len(), last[9].value.username.clone()), (10, format!("user{number:07}")));
     let anywhere = search_for("*r00000*7*");
     timed("any text anywhere", || users::search(&db, &realm, &anywhere, 0, 100)).await;
+}
+
+#[tokio::test]
+async fn no_plan_is_compiled() {
+    let Some(fresh) = support::postgres().await else { return };
+    let mut question = statements()[0];
+    question.text = "SELECT 1 WHERE current_setting('jit') = 'off'";
+
+    assert_eq!(fresh.db.rows(question, Vec::new()).await.expect("reads").len(), 1);
 }
