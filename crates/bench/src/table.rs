@@ -61,7 +61,7 @@ impl Findings {
                 cells.fold(String::new(), |cells, cell| cells + " " + &cell + " |")
             )
         };
-        let (idle, after) = (cells("64 MiB", |it| it.resident.0), cells("", |it| it.resident.1));
+        let (idle, after) = (cells("40 MiB", |it| it.resident.0), cells("", |it| it.resident.1));
         writeln!(text, "| resident memory, idle | {idle}\n| resident memory after all this | {after}")?;
         let rest = " |".repeat(others.len());
         if let Some(growth) = &self.growth {
