@@ -11,7 +11,10 @@ use http::Method;
 use keyraft_harness::{Agent, Database, Fault, FaultProxy, Keyraft, Point, Weather, skip};
 use serde_json::{Value, json};
 
-use crate::shop::{SECRET, Shop};
+use crate::{
+    login::try_password,
+    shop::{SECRET, Shop, parameter},
+};
 
 /// "Not now" is heard by then, and a little later on a busy machine.
 const IN_TIME: Duration = Duration::from_millis(2_500);
@@ -210,5 +213,45 @@ async fn a_code_that_cannot_be_judged_now_is_good_later() -> Result<()> {
     }
 
     assert_eq!(answer.status, 200, "{}", answer.body);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_consent_holds_while_the_database_is_away() -> Result<()> {
+    let Some(house) = House::open().await? else { return Ok(()) };
+    let realm = house.keyraft.realm("allowed", json!({})).await?;
+    let bank = Shop::open_with(&realm, "bank", json!({ "consentRequired": true })).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&house.keyraft));
+    let page = agent.open(&bank.authorize(&[])?).await?;
+    let mut form = try_password(&mut agent, &page, "alice", &alice.password).await?.form()?;
+    form.fields.retain(|(name, _)| name != "cancel");
+    let tokens = bank.redeem(&parameter(&agent.send(&form).await?.url, "code")?).await?;
+    bank.code(&mut agent, &alice).await?;
+
+    house.proxy.set(Weather::Broken);
+
+    assert_eq!(bank.refresh(tokens.text("refresh_token")?).await?.status, 200);
+    assert_eq!(bank.redeem(&bank.code(&mut agent, &alice).await?).await?.status, 200);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_address_that_signs_nobody_in_any_more_does_not_without_the_database() -> Result<()> {
+    let Some(house) = House::open().await? else { return Ok(()) };
+    let realm = house.keyraft.realm("named", json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with("alice", json!({ "email": "a@example.com" })).await?;
+    let form = |name| [("grant_type", "password"), ("username", name), ("password", alice.password.as_str())];
+    assert_eq!(shop.token(&form("a@example.com")).await?.status, 200);
+    house
+        .keyraft
+        .admin(Method::PUT, &realm.path(""), Some(json!({ "loginWithEmailAllowed": false })))
+        .await?;
+    assert_eq!(shop.token(&form("alice")).await?.status, 200);
+
+    house.proxy.set(Weather::Broken);
+
+    assert_eq!(shop.token(&form("alice")).await?.status, 200);
+    assert_eq!(shop.token(&form("a@example.com")).await?.status, 503);
     Ok(())
 }

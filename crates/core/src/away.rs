@@ -153,8 +153,8 @@ impl Core {
         let of = &realm.realm.id;
         let id = self.caches.people.named(of, Name::Typed(typed.to_owned()))?;
         let found = self.user(realm, &id).await.ok().flatten()?;
-        let is_his = found.user.username == typed || found.user.email.as_deref() == Some(typed);
-        is_his.then_some(found)
+        let is_address = realm.realm.login_with_email_allowed && found.user.email.as_deref() == Some(typed);
+        (is_address || found.user.username == typed).then_some(found)
     }
 
     /// Who a client's service account was when it was asked for last.

@@ -136,7 +136,10 @@ impl Core {
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn user(&self, realm: &RealmView, id: &UserId) -> Result<Option<Arc<UserRecord>>, Error> {
-        let of = &realm.realm.id;
+        self.record(&realm.realm.id, id).await
+    }
+
+    async fn record(&self, of: &RealmId, id: &UserId) -> Result<Option<Arc<UserRecord>>, Error> {
         if let Some(user) = self.caches.user(of, id) {
             return Ok(Some(user));
         }
@@ -241,8 +244,8 @@ impl Core {
         user: &UserId,
         client: &ClientUuid,
     ) -> Result<Option<Consent>, Error> {
-        // Boxed: refreshes come by here, and few clients need consent.
-        Ok(Box::pin(consents::find(&self.store, realm, user, client)).await?)
+        let record = self.record(realm, user).await?;
+        Ok(record.and_then(|record| record.consents.iter().find(|given| given.client == *client).cloned()))
     }
 
     /// Adds to what a user allows a client.
@@ -257,14 +260,13 @@ impl Core {
         scopes: &[ScopeId],
         now: UnixMs,
     ) -> Result<(), Error> {
-        let given = self.consent(realm, user, client).await?;
-        let created = given.as_ref().map_or(now, |consent| consent.created);
-        let mut all = given.map(|consent| consent.scopes).unwrap_or_default();
-        all.extend(scopes.iter().filter(|scope| !all.contains(scope)).cloned().collect::<Vec<_>>());
-        let consent = Consent { client: client.clone(), scopes: all, created, updated: now };
-        self.write(|tx| {
-            let (realm, user, consent) = (realm.clone(), user.clone(), consent.clone());
-            async move { consents::put(&tx, &realm, &user, &consent).await }
+        self.write(async |tx| {
+            let given = consents::find(&tx, realm, user, client).await?;
+            let created = given.as_ref().map_or(now, |consent| consent.created);
+            let mut all = given.map(|consent| consent.scopes).unwrap_or_default();
+            all.extend(scopes.iter().filter(|scope| !all.contains(scope)).cloned().collect::<Vec<_>>());
+            let consent = Consent { client: client.clone(), scopes: all, created, updated: now };
+            consents::put(&tx, realm, user, &consent).await
         })
         .await?;
         Ok(())

@@ -200,5 +200,6 @@ pub(crate) fn alice() -> UserRecord {
         },
         roles: vec!["default-roles-tok".into(), "boss".into(), "rolesapp/editor".into()],
         groups: vec!["staff".into()],
+        consents: Vec::new(),
     }
 }

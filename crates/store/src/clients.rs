@@ -128,7 +128,11 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, E
     if let Some(account) = crate::users::find_service_account(tx, realm, id).await? {
         crate::users::delete(tx, realm, &account.value.id).await?;
     }
-    for sql in [DELETE_SCOPE_MAPPINGS, DELETE_CONSENTS, DELETE_USES] {
+    if tx.exec(DELETE_CONSENTS, args![realm.as_str(), id.as_str()]).await? > 0 {
+        // Copies of users hold them, and another client may be given this id.
+        tx.changed(Kind::Whole, realm.as_str(), realm.as_str(), None);
+    }
+    for sql in [DELETE_SCOPE_MAPPINGS, DELETE_USES] {
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
     }
     let is_gone = tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;

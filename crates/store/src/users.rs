@@ -3,13 +3,12 @@
 //! A user's key, name and address are columns; what is searched has folded copies (NFKC, lower case), used for
 //! search alone. Attributes have rows too, for `q`. Search itself is in [`search()`].
 
-use keyraft_model::{ClientUuid, GroupId, RealmId, RoleId, User, UserId, text};
+use keyraft_model::{ClientUuid, Consent, GroupId, RealmId, RoleId, User, UserId, text};
 
 use crate::{
     Error, Source, Tx, Versioned,
     changes::Kind,
-    doc, organizations, role_lists,
-    role_lists::RolesOf,
+    doc, organizations,
     source::{Arg, Row, args},
     sql::{Sql, statements},
 };
@@ -42,12 +41,15 @@ statements! {
     COUNT_UP = "INSERT INTO usr_count (realm_id, bucket, n) VALUES ($1, $2, $3) \
                 ON CONFLICT (realm_id, bucket) DO UPDATE SET n = usr_count.n + excluded.n";
     GROUPS = "SELECT grp_id FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 ORDER BY grp_id";
+    HOLDINGS = "SELECT 'role', role_id FROM usr_role WHERE realm_id = $1 AND usr_id = $2 \
+                UNION ALL SELECT 'group', grp_id FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 \
+                UNION ALL SELECT 'consent', doc FROM consent WHERE realm_id = $1 AND usr_id = $2 ORDER BY 2";
     JOIN_GROUP = "INSERT INTO usr_grp (realm_id, usr_id, grp_id) VALUES ($1, $2, $3) \
                   ON CONFLICT (realm_id, usr_id, grp_id) DO NOTHING";
     LEAVE_GROUP = "DELETE FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 AND grp_id = $3";
 }
 
-/// A user with the roles that he holds directly and the groups that he stands in directly.
+/// A user with the roles that he holds directly, the groups that he stands in directly, and his consents.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct UserRecord {
     /// The user.
@@ -56,9 +58,11 @@ pub struct UserRecord {
     pub roles: Vec<RoleId>,
     /// Groups that he is a member of.
     pub groups: Vec<GroupId>,
+    /// What he allowed clients.
+    pub consents: Vec<Consent>,
 }
 
-/// The user of that id with roles and groups: three reads by key.
+/// The user of that id with roles, groups and consents: two reads by key.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -68,9 +72,15 @@ pub async fn load(
     id: &UserId,
 ) -> Result<Option<Versioned<UserRecord>>, Error> {
     let Some(found) = find(on, realm, id).await? else { return Ok(None) };
-    let roles = role_lists::list(on, realm, RolesOf::User(id)).await?;
-    let groups = groups(on, realm, id).await?;
-    Ok(Some(Versioned { value: UserRecord { user: found.value, roles, groups }, ver: found.ver }))
+    let mut record = UserRecord { user: found.value, ..UserRecord::default() };
+    for row in on.rows(HOLDINGS, args![realm.as_str(), id.as_str()]).await? {
+        match row.text(HOLDINGS, 0)?.as_str() {
+            "role" => record.roles.push(row.id(HOLDINGS, 1)?),
+            "group" => record.groups.push(row.id(HOLDINGS, 1)?),
+            _ => record.consents.push(doc::read(HOLDINGS, &row, 1)?),
+        }
+    }
+    Ok(Some(Versioned { value: record, ver: found.ver }))
 }
 
 /// The user of that id.

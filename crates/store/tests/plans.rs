@@ -55,6 +55,7 @@ async fn fill(connection: &mut PgConnection, number: i64) {
     );
     // A secret as the tests' sealer leaves it, back to front.
     let secret = r#"'{"secretData":"sealed:credential:r/id-' || n || '/c:doc.secretData:}{"}'"#;
+    let consent = r#"'{"client":"client","scopes":[],"created":1,"updated":1}'"#;
     for statement in [
         // Rows that are made here need no check of what they refer to.
         "SET session_replication_role = replica".to_owned(),
@@ -71,7 +72,7 @@ async fn fill(connection: &mut PgConnection, number: i64) {
         format!("INSERT INTO usr_grp SELECT 'r', 'id-' || n, 'grp-' || n % ({number} / 50) {each}"),
         format!("INSERT INTO credential SELECT 'r', 'id-' || n, 'c', 'password', 10, {secret}, 1 {each}"),
         format!(
-            "INSERT INTO consent SELECT 'r', 'id-' || n, 'client-' || n % ({number} / 50), '{{}}', 1 {each}"
+            "INSERT INTO consent SELECT 'r', 'id-' || n, 'client-' || n % ({number} / 50), {consent}, 1 {each}"
         ),
         format!("INSERT INTO usr_count SELECT 'r', n, {number} / 16 FROM generate_series(0, 15) AS n"),
         "ANALYZE".to_owned(),
