@@ -316,6 +316,10 @@ impl fmt::Debug for Db {
 /// SQLite's own 2 MiB hold; each that has no room there is written once more for every row that changes it.
 const WRITER_CACHE: &str = "-32768";
 
+/// How long a write waits for its turn. The file has one writer: who waits stands behind other writes, not before a database
+/// that is away.
+const WRITER_QUEUE: Duration = Duration::from_secs(30);
+
 async fn open_sqlite(settings: &Settings, path: &Path) -> Result<Pools, Error> {
     create_private(path)
         .map_err(|error| Error::Refused(format!("the database file {}: {error}", path.display())))?;
@@ -328,7 +332,8 @@ async fn open_sqlite(settings: &Settings, path: &Path) -> Result<Pools, Error> {
     let pool =
         || SqlitePoolOptions::new().acquire_timeout(settings.acquire_timeout).test_before_acquire(false);
     let away = |error| Error::from_driver("open", error);
-    let writer = pool().max_connections(1).max_lifetime(None).idle_timeout(None);
+    let writer =
+        pool().acquire_timeout(WRITER_QUEUE).max_connections(1).max_lifetime(None).idle_timeout(None);
     let writer =
         writer.connect_with(options.clone().pragma("cache_size", WRITER_CACHE)).await.map_err(away)?;
     let readers = pool().max_connections(settings.max_readers.max(1)).idle_timeout(Duration::from_mins(5));

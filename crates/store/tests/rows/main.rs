@@ -1,6 +1,5 @@
 //! What the families promise, on every database.
 
-#[expect(dead_code, reason = "these tests look at rows through the families alone")]
 #[path = "../support/mod.rs"]
 mod support;
 
@@ -442,6 +441,22 @@ async fn two_transactions_that_collide_both_happen() {
         }
         seen.sort();
         assert_eq!(seen, ["0", "1", "2", "3"], "as if one after the other");
+    }
+}
+
+#[tokio::test]
+async fn a_write_waits_behind_a_long_one() {
+    for fresh in support::each().await {
+        let settings = keyraft_store::Settings::new(fresh.url.clone());
+        let db = Db::open(&settings, std::sync::Arc::new(support::Marker)).await.expect("opens");
+        let long = || {
+            db.write(async |_| {
+                tokio::time::sleep(settings.acquire_timeout * 5 / 4).await;
+                Ok::<_, Error>(())
+            })
+        };
+
+        tokio::try_join!(long(), long()).expect("both are written");
     }
 }
 
