@@ -127,3 +127,33 @@ async fn a_stranger_writes_nothing() -> Result<()> {
     assert_eq!(refused.refusal(), (400, "invalid_grant"));
     Ok(())
 }
+
+#[tokio::test]
+async fn a_one_time_code_is_no_command_of_its_own() -> Result<()> {
+    let server = Counted::start().await?;
+    for (name, is_protected, login) in [("plain", false, 1), ("protected", true, 2)] {
+        let realm = server.keyraft.realm(name, json!({ "bruteForceProtected": is_protected })).await?;
+        for (name, asks) in [("alice", false), ("bob", true)] {
+            let shop = Shop::open_with(&realm, name, json!({ "consentRequired": asks })).await?;
+            let (person, mut agent) = (realm.person_with_codes(name).await?, Agent::new(&server.keyraft));
+            let page = agent.open(&shop.authorize(&[])?).await?;
+            let mut form = try_password(&mut agent, &page, name, &person.password).await?.form()?;
+            form.fill("otp", &code_now(&person.otp_secret));
+
+            let next = server.writes(login, "second factor", agent.send(&form)).await?;
+
+            assert!(if asks { !next.form()?.has("otp") } else { parameter(&next.url, "code").is_ok() });
+        }
+        let (shop, carol) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("carol").await?);
+        let code = code_now(&carol.otp_secret);
+        let both = [
+            ("grant_type", "password"),
+            ("username", "carol"),
+            ("password", &carol.password),
+            ("totp", &code),
+        ];
+        assert_eq!(server.writes(login, "both factors", shop.token(&both)).await?.status, 200);
+        assert_eq!(shop.token(&both).await?.refusal(), (400, "invalid_grant"));
+    }
+    Ok(())
+}

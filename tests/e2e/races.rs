@@ -119,19 +119,30 @@ async fn before_the_code(shop: &Shop<'_>, person: &keyraft_harness::Person) -> R
 #[tokio::test]
 async fn a_one_time_code_is_taken_once_by_twenty_browsers_at_once() -> Result<()> {
     let keyraft = keyraft().await?;
-    let realm = keyraft.realm("codes", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
-    let browsers = try_join_all((0..20).map(|_| before_the_code(&shop, &alice))).await?;
+    // The code is used up with the session, with its attempt, or by itself.
+    for (is_protected, asks) in [(false, false), (false, true), (true, false), (true, true)] {
+        let settings = json!({ "bruteForceProtected": is_protected, "quickLoginCheckMilliSeconds": 0 });
+        let realm = keyraft.realm(&format!("codes-{is_protected}-{asks}"), settings).await?;
+        let shop = Shop::open_with(&realm, "shop", json!({ "consentRequired": asks })).await?;
+        let alice = realm.person_with_codes("alice").await?;
+        let browsers = try_join_all((0..20).map(|_| before_the_code(&shop, &alice))).await?;
 
-    let code = code_now(&alice.otp_secret);
-    let sent = browsers.into_iter().map(|(mut agent, mut form)| {
-        form.fill("otp", &code);
-        async move { agent.send(&form).await }
-    });
-    let answers: Vec<Answer> = try_join_all(sent).await?;
+        let code = code_now(&alice.otp_secret);
+        let sent = browsers.into_iter().map(async |(mut agent, mut form)| {
+            form.fill("otp", &code);
+            let answer = agent.send(&form).await?;
+            if !answer.form().is_ok_and(|form| form.has("otp")) {
+                return Ok(Some(answer));
+            }
+            let again = agent.open(form.action.as_str()).await?;
+            anyhow::ensure!(again.form()?.has("otp"), "who was refused has proven nothing");
+            Ok(None)
+        });
+        let passed: Vec<Answer> = try_join_all(sent).await?.into_iter().flatten().collect();
 
-    let signed_in = answers.iter().filter(|answer| parameter(&answer.url, "code").is_ok()).count();
-    assert_eq!(signed_in, 1);
+        assert_eq!(passed.len(), 1, "{passed:?}");
+        assert!(if asks { passed[0].status == 200 } else { parameter(&passed[0].url, "code").is_ok() });
+    }
     Ok(())
 }
 

@@ -6,7 +6,10 @@
 
 use std::time::Duration;
 
-use keyraft_cluster::command::{Attempt, AttemptOutcome, AttemptPolicy, Command, Lockout, Outcome};
+use keyraft_cluster::command::{
+    AfterStep, Attempt, AttemptOutcome, AttemptPolicy, Command, Lockout, OnceKey, Outcome, SessionStep,
+    SignIn, TakeStep,
+};
 use keyraft_crypto::random;
 use keyraft_model::{DurationMs, Realm, RealmId, UserId};
 use tokio::time::Instant;
@@ -31,33 +34,80 @@ enum Whose {
     Somebodys { realm: RealmId, user: UserId, attempt: u64, policy: AttemptPolicy },
 }
 
-/// An attempt that was right and is still reserved; the default is none.
+/// An attempt that was right, of which the log does not know yet; the default is none.
 ///
 /// The command that starts the session settles it ([`Sessions::sign_in`]). A request that does not come so far settles it
-/// before it answers, and before it makes another attempt, which might have to wait for this one.
+/// before it answers, and before it makes another attempt, which might have to wait for this one. A one-time code has
+/// proven nothing until either has succeeded.
 #[derive(Debug, Default)]
-#[must_use = "an attempt that is not settled counts as failed"]
-pub struct RightAttempt(pub(crate) Option<Reservation>);
+#[must_use = "an attempt that is not settled counts as failed, and its one-time code is not used up"]
+pub struct RightAttempt {
+    pub(crate) reservation: Option<Reservation>,
+    pub(crate) step: Option<Box<OtpStep>>,
+}
+
+/// The time step of a one-time code, and how long that code could be accepted.
+pub(crate) type OtpStep = (OnceKey, DurationMs);
 
 impl RightAttempt {
     /// Settles it, unless that was done. Earlier failures stay: a password alone must not wipe out wrong one-time codes.
     ///
     /// # Errors
-    /// As [`settle`].
+    /// [`Error::CodeUsed`]; as [`settle`].
     pub async fn settle(&mut self, sessions: &Sessions) -> Result<(), Error> {
-        let Some(reserved) = self.0.take() else { return Ok(()) };
+        if self.reservation.is_none() && self.step.is_none() {
+            return Ok(());
+        }
         // Boxed: every page comes by here, and few have anything to settle.
-        Box::pin(settle(sessions, Some(reserved), AttemptOutcome::Success { clears: false }, ""))
-            .await
-            .map(drop)
+        Box::pin(std::mem::take(self).write(sessions)).await
     }
 
-    /// What the log knows it by.
-    pub(crate) fn number(&self) -> Option<u64> {
-        match self.0.as_ref()?.0 {
-            Whose::Somebodys { attempt, .. } => Some(attempt),
-            Whose::Nobodys => None,
+    async fn write(self, sessions: &Sessions) -> Result<(), Error> {
+        let taken = match self.take_step() {
+            None => Ok(()),
+            Some(command) => match sessions.write(command).await {
+                Ok(Outcome::Taken(true) | Outcome::Settled(_)) => return Ok(()),
+                Ok(_) => Err(Error::CodeUsed),
+                Err(error) => Err(error),
+            },
+        };
+        settle(sessions, self.reservation, AttemptOutcome::Success { clears: false }, "").await?;
+        taken
+    }
+
+    /// The command that uses its one-time code up, and settles it if it was reserved.
+    fn take_step(&self) -> Option<Command> {
+        let (key, lifespan) = self.step.as_deref()?.clone();
+        let Some(Reservation(Whose::Somebodys { user, attempt, policy, .. })) = &self.reservation else {
+            return Some(Command::TakeOnce { key, lifespan });
+        };
+        let then = AfterStep::Settle(user.clone(), *attempt, *policy);
+        Some(Command::TakeStep(Box::new(TakeStep { key, lifespan, then })))
+    }
+
+    /// The command that settles it with the session that it has earned.
+    pub(crate) fn sign_in(&self, realm: &Realm, session: SessionStep) -> Command {
+        let attempt = match self.reservation {
+            Some(Reservation(Whose::Somebodys { attempt, .. })) => Some(attempt),
+            Some(Reservation(Whose::Nobodys)) | None => None,
+        };
+        let sign_in = SignIn { session, attempt, is_counted: policy(realm).is_some() };
+        let Some((key, lifespan)) = self.step.as_deref().cloned() else { return Command::SignIn(sign_in) };
+        Command::TakeStep(Box::new(TakeStep { key, lifespan, then: AfterStep::SignIn(Box::new(sign_in)) }))
+    }
+
+    /// Admits the same user's next secret of this request. A right password has used no attempt up, so it hands its own on.
+    pub(crate) async fn go_on(
+        mut self,
+        sessions: &Sessions,
+        realm: &Realm,
+        user: &UserId,
+    ) -> Result<Admission, Error> {
+        if self.reservation.is_some() && self.step.is_none() {
+            return Ok(Admission::Allowed(self.reservation));
         }
+        self.settle(sessions).await?;
+        reserve(sessions, realm, Some(user)).await
     }
 }
 

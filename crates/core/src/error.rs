@@ -33,6 +33,9 @@ pub enum Error {
     /// Attributes of a user that his profile refuses, in the order in which they are reported.
     #[error("user profile refused: {}", .0.iter().map(|fault| fault.message.as_str()).collect::<Vec<_>>().join(", "))]
     Profile(Vec<Fault>),
+    /// A one-time code was right, and another request has used it first.
+    #[error("the one-time code was used meanwhile")]
+    CodeUsed,
     /// Too much work in the queue; come back later (503).
     #[error("too many requests wait for a processor")]
     Busy,

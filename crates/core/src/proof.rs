@@ -14,7 +14,7 @@ use keyraft_model::{Credential, DurationMs, Event, User, UserId};
 
 use crate::{
     Core, Error, RealmView, UserRecord,
-    attempts::{self, Admission, RightAttempt},
+    attempts::{self, Admission, OtpStep, RightAttempt},
     policies::password::PasswordPolicy,
 };
 
@@ -70,7 +70,7 @@ impl Core {
         }
         .await;
         let outcome = match &proof {
-            Ok(true) => return Ok(Proof::Right(RightAttempt(reservation))),
+            Ok(true) => return Ok(Proof::Right(RightAttempt { reservation, step: None })),
             Ok(false) => AttemptOutcome::Failure { secondary: false },
             Err(_) => AttemptOutcome::Released,
         };
@@ -82,7 +82,7 @@ impl Core {
     }
 
     /// Checks a one-time code against each of the user's `otp` credentials (or the one chosen), each step
-    /// or counter once.
+    /// or counter once. `before` is his attempt that was right in the same request, if any.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -90,18 +90,18 @@ impl Core {
         &self,
         realm: &RealmView,
         user: &UserRecord,
-        chosen: Option<&str>,
-        code: &str,
+        (chosen, code): (Option<&str>, &str),
         ip: &str,
+        before: RightAttempt,
     ) -> Result<Proof, Error> {
-        let reservation = match attempts::reserve(&self.sessions, &realm.realm, Some(&user.user.id)).await? {
+        let reservation = match before.go_on(&self.sessions, &realm.realm, &user.user.id).await? {
             Admission::Allowed(reservation) => reservation,
             Admission::Locked => return Ok(Proof::Locked),
         };
-        let proof = self.take_code(realm, user, chosen, code).await;
-        let outcome = match &proof {
-            Ok(true) => return Ok(Proof::Right(RightAttempt(reservation))),
-            Ok(false) => AttemptOutcome::Failure { secondary: true },
+        let proof = self.match_code(realm, user, chosen, code).await;
+        let outcome = match proof {
+            Ok(Some(right)) => return Ok(Proof::Right(RightAttempt { reservation, ..right })),
+            Ok(None) => AttemptOutcome::Failure { secondary: true },
             Err(_) => AttemptOutcome::Released,
         };
         let lockout = attempts::settle(&self.sessions, reservation, outcome, ip).await?;
@@ -208,13 +208,14 @@ impl Core {
         });
     }
 
-    async fn take_code(
+    /// `None`: it is wrong, or was used.
+    async fn match_code(
         &self,
         realm: &RealmView,
         user: &UserRecord,
         chosen: Option<&str>,
         code: &str,
-    ) -> Result<bool, Error> {
+    ) -> Result<Option<RightAttempt>, Error> {
         let code: String = code.chars().filter(|c| !c.is_whitespace()).collect();
         let window = u32::try_from(realm.realm.otp_policy_look_ahead_window.max(0)).unwrap_or(1);
         let stored = self.credentials(&realm.realm.id, &user.user.id).await?;
@@ -224,29 +225,31 @@ impl Core {
             Some(id) => of_kind.find(|credential| credential.id.as_str() == id),
             None => of_kind.next(),
         }) else {
-            return Ok(false);
+            return Ok(None);
         };
         let otp = Otp::from_keycloak(&credential.credential_data, &credential.secret_data)
             .map_err(|error| self.unusable(realm, &user.user, credential, &error))?;
-        let now = self.sessions.view().await?.now();
+        let view = self.sessions.view().await?;
         match otp.parameters().sub_type {
             OtpKind::Totp => {
-                let now_secs = now.secs().unsigned_abs();
-                let Some(step) = otp.matched_step(&code, now_secs, window) else { return Ok(false) };
-                self.take_otp_step(realm, user, credential, &otp, step).await
+                let now_secs = view.now().secs().unsigned_abs();
+                let Some(step) = otp.matched_step(&code, now_secs, window) else { return Ok(None) };
+                let step = step_to_take(realm, user, credential, &otp, step);
+                let is_used = step.as_ref().is_some_and(|(key, _)| view.is_taken(key));
+                Ok((!is_used).then(|| RightAttempt { reservation: None, step: step.map(Box::new) }))
             }
             OtpKind::Hotp => {
-                let Some(counter) = otp.matched_counter(&code, window) else { return Ok(false) };
+                let Some(counter) = otp.matched_counter(&code, window) else { return Ok(None) };
                 let lifespan = DurationMs::from_secs(3600);
                 if !self.sessions.take_once(once(realm, user, credential, counter), lifespan).await? {
-                    return Ok(false);
+                    return Ok(None);
                 }
                 let mut next = otp;
                 next.set_counter(counter + 1);
                 let renewed = Credential { credential_data: next.credential_data(), ..credential.clone() };
                 // Stored before the answer: a counter that falls back would take an old code again.
                 self.replace_credential(&realm.realm.id, &user.user.id, credential, &renewed).await?;
-                Ok(true)
+                Ok(Some(RightAttempt::default()))
             }
         }
     }
@@ -264,13 +267,10 @@ impl Core {
         otp: &Otp,
         step: u64,
     ) -> Result<bool, Error> {
-        if realm.realm.otp_policy_code_reusable {
-            return Ok(true);
+        match step_to_take(realm, user, credential, otp, step) {
+            Some((key, lifespan)) => self.sessions.take_once(key, lifespan).await,
+            None => Ok(true),
         }
-        let period = i64::try_from(otp.parameters().period).unwrap_or(30);
-        let steps = realm.realm.otp_policy_look_ahead_window.max(0).saturating_add(1).saturating_mul(2);
-        let lifespan = DurationMs::from_secs(period.saturating_mul(steps));
-        self.sessions.take_once(once(realm, user, credential, step), lifespan).await
     }
 
     async fn act_on(
@@ -297,6 +297,20 @@ impl Core {
         });
         Ok(())
     }
+}
+
+/// `None` where the realm takes a code again.
+fn step_to_take(
+    realm: &RealmView,
+    user: &UserRecord,
+    credential: &Credential,
+    otp: &Otp,
+    step: u64,
+) -> Option<OtpStep> {
+    let period = i64::try_from(otp.parameters().period).unwrap_or(30);
+    let steps = realm.realm.otp_policy_look_ahead_window.max(0).saturating_add(1).saturating_mul(2);
+    let lifespan = DurationMs::from_secs(period.saturating_mul(steps));
+    (!realm.realm.otp_policy_code_reusable).then(|| (once(realm, user, credential, step), lifespan))
 }
 
 fn once(realm: &RealmView, user: &UserRecord, credential: &Credential, factor: u64) -> OnceKey {

@@ -11,18 +11,13 @@ use keyraft_cluster::{
     command::{
         AttachClient, Command, EndUser, EndWithNotice, FenceScope, Hash, MoveForward, NewNotice, Notice,
         OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption, RotateRefresh, Rotation,
-        SessionStep, Settled, SignIn, StartSession, Touch, Used,
+        SessionStep, Settled, StartSession, Touch, Used,
     },
     session::{Kind, Limits, UserSession},
 };
 use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
-use crate::{
-    Error, RealmView,
-    attempts::{self, RightAttempt},
-    limits,
-    pace::Pace,
-};
+use crate::{Error, RealmView, attempts::RightAttempt, limits, pace::Pace};
 
 /// Notices of one entry of the log.
 const NOTICES: usize = 100;
@@ -139,16 +134,17 @@ impl Sessions {
     /// attempt and forgotten his failures; otherwise the attempt is still the caller's to settle.
     ///
     /// # Errors
-    /// As [`Sessions::start`].
+    /// [`Error::CodeUsed`]; as [`Sessions::start`].
     pub async fn sign_in(
         &self,
         realm: &RealmView,
         session: SessionStep,
         right: &mut RightAttempt,
     ) -> Result<Started, Error> {
-        let is_counted = attempts::policy(&realm.realm).is_some();
-        let command = Command::SignIn(SignIn { session, attempt: right.number(), is_counted });
-        let started = started(self.write(command).await?)?;
+        let started = match self.write(right.sign_in(&realm.realm, session)).await? {
+            Outcome::Taken(_) => return Err(Error::CodeUsed),
+            outcome => started(outcome)?,
+        };
         if matches!(started, Started::Started { .. }) {
             *right = RightAttempt::default();
         }

@@ -204,17 +204,25 @@ async fn one_time_code(
     let chosen = form.filled("selectedCredentialId");
     let ip = journey.browser.origin.client_ip.to_string();
     let realm = Arc::clone(&journey.browser.realm);
-    match journey.core().check_otp(&realm, &user, chosen, code, &ip).await? {
-        Proof::Right(attempt) => {
-            journey.attempt = attempt;
-            prove(journey, execution, Some(&user), "otp").await?;
-            Ok(None)
-        }
-        Proof::Wrong | Proof::Locked => {
-            journey.event("LOGIN_ERROR", Some("invalid_user_credentials"), &[]);
-            journey.page(execution, Authenticator::OtpForm, Notice::WrongCode).await.map(Some)
+    let before = std::mem::take(&mut journey.attempt);
+    if let Proof::Right(attempt) =
+        journey.core().check_otp(&realm, &user, (chosen, code), &ip, before).await?
+    {
+        // The log decides whose the code is, last of all: of an answer that it refuses nothing may reach the browser.
+        let unproven = (journey.tab.clone(), journey.browser.cookies.clone());
+        journey.attempt = attempt;
+        let proven = prove(journey, execution, Some(&user), "otp").await;
+        let error = match Box::pin(journey.conclude(proven.map(|()| None))).await {
+            Ok(response) => return Ok(Some(response)),
+            Err(error) => error,
+        };
+        (journey.tab, journey.browser.cookies) = unproven;
+        if !matches!(error, Error::CodeUsed) {
+            return Err(error);
         }
     }
+    journey.event("LOGIN_ERROR", Some("invalid_user_credentials"), &[]);
+    journey.page(execution, Authenticator::OtpForm, Notice::WrongCode).await.map(Some)
 }
 
 pub(crate) async fn find(journey: &Journey, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {

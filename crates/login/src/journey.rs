@@ -179,14 +179,19 @@ impl Journey {
 
     /// Answers with what a handler took: its own page, else whatever comes next.
     pub(crate) async fn answer(&mut self, taken: Result<Option<Response>, Error>) -> Response {
+        self.conclude(taken).await.unwrap_or_else(|error| view::unavailable(&self.browser, &error))
+    }
+
+    /// The answer, once the log knows of the attempt that was right.
+    pub(crate) async fn conclude(
+        &mut self,
+        taken: Result<Option<Response>, Error>,
+    ) -> Result<Response, Error> {
         let answer = match taken.transpose() {
             Some(answer) => answer,
             None => self.next().await,
         };
-        match self.attempt.settle(&self.login.parts().core.sessions).await.and(answer) {
-            Ok(response) => response,
-            Err(error) => view::unavailable(&self.browser, &error),
-        }
+        self.attempt.settle(&self.login.parts().core.sessions).await.and(answer)
     }
 
     async fn next(&mut self) -> Result<Response, Error> {

@@ -98,7 +98,9 @@ struct Walk<'a> {
 impl Walk<'_> {
     /// Looks at what the request brings for one step; the kind of credential that it was.
     async fn ask(&mut self, authenticator: Authenticator) -> Result<&'static str, GrantError> {
-        self.attempt.settle(&self.request.oidc.core.sessions).await?;
+        if authenticator != Authenticator::DirectOtp {
+            self.attempt.settle(&self.request.oidc.core.sessions).await?;
+        }
         match authenticator {
             Authenticator::DirectUsername => self.username().await.map(|()| ""),
             Authenticator::DirectPassword => self.password().await.map(|()| "password"),
@@ -156,7 +158,13 @@ impl Walk<'_> {
         let Redemption { oidc, asked, params, .. } = self.request;
         let Some(user) = self.person.user.as_deref() else { return Err(GrantError::Credentials) };
         let code = params.standard("totp").or_else(|| params.standard("otp")).unwrap_or_default();
-        match oidc.core.check_otp(&asked.realm, user, None, code, &asked.ip()).await.map_err(unchecked)? {
+        let before = std::mem::take(self.attempt);
+        match oidc
+            .core
+            .check_otp(&asked.realm, user, (None, code), &asked.ip(), before)
+            .await
+            .map_err(unchecked)?
+        {
             Proof::Right(attempt) => {
                 *self.attempt = attempt;
                 Ok(())

@@ -54,6 +54,7 @@ impl Refusal {
             | keyraft_core::Error::Conflict { .. }
             | keyraft_core::Error::Password(_)
             | keyraft_core::Error::Profile(_)
+            | keyraft_core::Error::CodeUsed
             | keyraft_core::Error::Denied(_)
             | keyraft_core::Error::Invalid { .. }
             | keyraft_core::Error::Internal(_) => Self::new(

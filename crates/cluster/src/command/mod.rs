@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 pub use self::{
     attempt::{Attempt, AttemptOutcome, AttemptPolicy, Lockout, LoginFailures},
     notice::{EndUser, EndWithNotice, NewNotice, Notice, NoticeTo, Settled},
-    once::{OnceKey, OnceKind},
+    once::{AfterStep, OnceKey, OnceKind, TakeStep},
     outcome::{Outcome, Redemption, Rotation},
     pending::{
         ChangeRecord, ChangedEntity, DeviceDecision, DeviceRequest, LeaseState, PendingKind, Polled,
@@ -272,4 +272,7 @@ pub enum Command {
     /// Redeems a code that grants `offline_access`: [`Command::RedeemCode`] and [`Command::StartOffline`], both or
     /// neither. The answer has the offline session.
     RedeemOffline(RedeemCode, OfflineGrant),
+    /// Takes the time step of a one-time code and does what it was typed for, both or neither. The answer is that of what
+    /// follows, or `Taken(false)`.
+    TakeStep(Box<TakeStep>),
 }

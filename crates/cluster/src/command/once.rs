@@ -1,9 +1,9 @@
 //! Things that may be taken once.
 
-use keyraft_model::RealmId;
+use keyraft_model::{DurationMs, RealmId, UserId};
 use serde::{Deserialize, Serialize};
 
-use super::Hash;
+use super::{AttemptPolicy, Hash, SignIn};
 
 /// What may be taken once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -33,4 +33,24 @@ pub enum OnceKind {
     CredentialAction,
     /// The `jti` of a `DPoP` proof (RFC 9449); its owner is the key's thumbprint.
     DpopProof,
+}
+
+/// See [`super::Command::TakeStep`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TakeStep {
+    /// The step; its owner is the user.
+    pub key: OnceKey,
+    /// How long its code could be accepted.
+    pub lifespan: DurationMs,
+    /// What follows.
+    pub then: AfterStep,
+}
+
+/// What a right one-time code leads to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AfterStep {
+    /// It was the last thing asked for.
+    SignIn(Box<SignIn>),
+    /// The login goes on: the attempt of that user and number was right.
+    Settle(UserId, u64, AttemptPolicy),
 }

@@ -59,6 +59,7 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         }
         Command::ClearFailures { realm, user } => login_failures::clear(state, realm, user.as_ref()),
         Command::TakeOnce { key, lifespan } => single_use::take(state, key, *lifespan),
+        Command::TakeStep(step) => single_use::take_step(state, step),
         Command::Revoke { realm, jti, lifespan } => revocations::revoke(state, realm, jti, *lifespan),
         Command::StartOffline { sid, client, session_limits, client_limits, scope } => {
             let (session_limits, client_limits, scope) = (*session_limits, *client_limits, scope.clone());

@@ -3,14 +3,14 @@
 use keyraft_model::{DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
-    command::{Hash, OnceKey, OnceKind, Outcome},
+    command::{AfterStep, AttemptOutcome, Hash, OnceKey, OnceKind, Outcome, TakeStep},
     handle::{digest, slot_of_owner, slot_of_user},
     machine::{
         State,
         change::{Change, Decision},
         record::TakenKey,
     },
-    maps::room,
+    maps::{login_failures, room, user_sessions},
 };
 
 /// Decides `TakeOnce`.
@@ -28,6 +28,26 @@ pub(crate) fn take(state: &State, key: &OnceKey, lifespan: DurationMs) -> Decisi
         Some(change) => Decision::with(Outcome::Taken(true), change),
         None => Decision::only(Outcome::Taken(false)),
     }
+}
+
+/// Decides `TakeStep`.
+pub(crate) fn take_step(state: &State, step: &TakeStep) -> Decision {
+    let taken = take(state, &step.key, step.lifespan);
+    if taken.outcome != Outcome::Taken(true) {
+        return taken;
+    }
+    let mut decision = match &step.then {
+        AfterStep::SignIn(sign_in) => user_sessions::sign_in(state, sign_in),
+        AfterStep::Settle(user, attempt, policy) => {
+            let outcome = AttemptOutcome::Success { clears: false };
+            let settle = login_failures::Settle { attempt: *attempt, outcome, policy, ip_address: "" };
+            login_failures::settle(state, &step.key.realm, user, &settle)
+        }
+    };
+    if matches!(decision.outcome, Outcome::Started { .. } | Outcome::Settled(_)) {
+        decision.changes.extend(taken.changes);
+    }
+    decision
 }
 
 /// Decides `TakeIssued`: what was issued before the epoch may have been taken in one that nobody remembers.

@@ -31,8 +31,11 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     }
     let mut attempt = RightAttempt::default();
     let authorization = sign_in(request, &mut attempt).await;
-    attempt.settle(&request.oidc.core.sessions).await?;
-    authorization
+    let settled = attempt.settle(&request.oidc.core.sessions).await;
+    match settled.map_err(GrantError::from).and(authorization) {
+        Err(GrantError::Failure(Error::CodeUsed)) => Err(GrantError::Credentials),
+        other => other,
+    }
 }
 
 async fn sign_in(request: Redemption<'_>, attempt: &mut RightAttempt) -> Result<Authorization, GrantError> {

@@ -6,7 +6,7 @@ use super::kit::*;
 use crate::{
     command::{
         Command, FenceScope, LoginTaken, OnceKey, OnceKind, Outcome, RedeemCode, Redemption, RotateRefresh,
-        Rotation,
+        Rotation, SessionStep,
     },
     machine::Body,
     session::{Kind, Limits},
@@ -347,4 +347,19 @@ fn asking_again_gets_the_first_answer_and_changes_nothing() {
         Outcome::Taken(false),
         "another command of a later start"
     );
+}
+
+#[test]
+fn a_one_time_code_and_its_session_go_together_or_not_at_all() {
+    let mut play = Play::default();
+    let (first, second) = (start(&alice()), start(&alice()));
+    let sid = second.sid.clone();
+
+    let gone = play.at(0, by_code(1, SessionStep::Attach(attach(&sid, blog()))));
+    let once = play.at(1, by_code(1, SessionStep::Start(first, Kind::Online)));
+    let again = play.at(2, by_code(1, SessionStep::Start(second, Kind::Online)));
+
+    assert_eq!((gone, again), (Outcome::NoSession, Outcome::Taken(false)));
+    assert!(matches!(once, Outcome::Started { .. }));
+    assert!(play.alive(2, &sid, Kind::Online).is_none());
 }

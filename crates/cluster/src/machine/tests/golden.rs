@@ -224,7 +224,7 @@ fn others() -> [Command; 14] {
 }
 
 /// What came since, in its order in the enum; not part of the state below.
-fn latest() -> [Command; 3] {
+fn latest() -> [Command; 4] {
     let notify = NoticeTo { issuer: "https://id.test/lab".into(), clients: None };
     [
         Command::EndUser(EndUser { realm: lab(), user: alice(), notify }),
@@ -234,6 +234,7 @@ fn latest() -> [Command; 3] {
             is_counted: true,
         }),
         Command::RedeemOffline(redeem(SID), offline()),
+        by_code(1, SessionStep::Attach(attach(SID, blog()))),
     ]
 }
 

@@ -4,8 +4,9 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
     command::{
-        AttachClient, AttemptPolicy, Challenge, Command, Hash, NewClientSession, NewCode, OfflineGrant,
-        Outcome, RedeemCode, Redemption, RotateRefresh, Rotation, StartSession, Touch,
+        AfterStep, AttachClient, AttemptPolicy, Challenge, Command, Hash, NewClientSession, NewCode,
+        OfflineGrant, OnceKey, OnceKind, Outcome, RedeemCode, Redemption, RotateRefresh, Rotation,
+        SessionStep, SignIn, StartSession, TakeStep, Touch,
     },
     handle::Sid,
     machine::{Body, Entry, State},
@@ -221,4 +222,11 @@ pub(super) fn fixed_sid(user: &UserId, number: u8) -> String {
     let [high, low] = (crate::handle::slot_of_user(&lab(), user) << 6).to_be_bytes();
     (bytes[0], bytes[1]) = (high, low | (bytes[1] & 0x3f));
     URL_SAFE_NO_PAD.encode(bytes)
+}
+
+/// A sign-in by the one-time code of that time step.
+pub(super) fn by_code(step: u8, session: SessionStep) -> Command {
+    let key = OnceKey { kind: OnceKind::OtpStep, realm: lab(), owner: "alice".into(), id: [step; 32] };
+    let then = AfterStep::SignIn(Box::new(SignIn { session, attempt: None, is_counted: true }));
+    Command::TakeStep(Box::new(TakeStep { key, lifespan: DurationMs(MINUTE), then }))
 }

@@ -71,6 +71,9 @@ fn of_session(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) 
                 return Command::StartSession(start);
             }
             let session = SessionStep::Start(start, kind);
+            if small == 3 {
+                return by_code(number % 2, session);
+            }
             Command::SignIn(SignIn { session, attempt: Some(small.into()), is_counted: true })
         }
         1 => Command::AttachClient(crate::command::AttachClient { user, ..attach(&sid, client) }),
