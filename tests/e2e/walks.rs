@@ -30,8 +30,12 @@ async fn walk(keyraft: &Keyraft, url: &str, times: usize) -> Result<()> {
 
 /// What a process holds in memory, in KiB.
 fn resident(process: u32) -> Result<u64> {
+    memory(process, "VmRSS:")
+}
+
+fn memory(process: u32, kind: &str) -> Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).context("no VmRSS")?;
+    let line = status.lines().find(|line| line.starts_with(kind)).context("no such memory")?;
     Ok(line.split_whitespace().nth(1).context("no number")?.parse()?)
 }
 
@@ -112,4 +116,20 @@ async fn guesses_at_names_that_nobody_has_leave_nothing_on_disk() -> Result<()> 
 
     assert_eq!(files(&data)?, disk);
     Ok(())
+}
+
+#[tokio::test]
+async fn a_fresh_server_holds_little_besides_its_program() -> Result<()> {
+    let keyraft =
+        keyraft_harness::Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &[]).await?;
+    let (process, _) = keyraft.inside().context("a server of the test's own")?;
+
+    // What the first password was hashed in goes back to the kernel after a while.
+    for _ in 0..120 {
+        if memory(process, "RssAnon:")? < 24 * 1_024 {
+            return Ok(());
+        }
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    }
+    anyhow::bail!("{} KiB", memory(process, "RssAnon:")?)
 }
