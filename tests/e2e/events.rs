@@ -80,3 +80,21 @@ async fn a_kept_event_says_what_the_client_had_asked_for() -> Result<()> {
     assert_eq!(details["redirect_uri"], asked);
     Ok(())
 }
+
+#[tokio::test]
+async fn no_stranger_stops_the_keeping_of_events() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("kept", json!({ "eventsEnabled": true })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let odd = [("grant_type", "password"), ("client_id", "a\0b")];
+    keyraft.http().post(realm.endpoint("token")).form(&odd).send().await?;
+
+    shop.sign_in(&alice).await?;
+
+    for _ in 0..20 {
+        if keyraft.read(&realm.path("/events?type=LOGIN")).await?[0]["userId"] == alice.id {
+            return Ok(());
+        }
+    }
+    anyhow::bail!("her login is not kept")
+}

@@ -113,7 +113,14 @@ pub async fn insert(db: &Db, events: &[Stored]) -> Result<(), Error> {
     db.write(async |tx: Tx| {
         for stored in events {
             let event = &stored.event;
-            let text = |text: &Option<String>| text.clone().unwrap_or_default();
+            // Strangers choose some of these, and an index has a limit. The document has them whole.
+            let text = |text: &Option<String>| -> String {
+                text.iter()
+                    .flat_map(|text| text.chars())
+                    .map(|c| if c == '\0' { '\u{fffd}' } else { c })
+                    .take(255)
+                    .collect()
+            };
             let args = args![
                 event.realm_id.as_str(),
                 &stored.id,

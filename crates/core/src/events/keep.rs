@@ -190,7 +190,7 @@ pub async fn write_behind(core: Core, pulse: Pulse) {
         };
         let count = next.len();
         // Ids are given once, so that a batch whose answer was lost is not written twice.
-        let mut batch = match settled(&core, next).await {
+        let batch = match settled(&core, next).await {
             Ok(batch) => batch,
             Err(error) => {
                 tracing::debug!(%error, "events wait");
@@ -199,19 +199,33 @@ pub async fn write_behind(core: Core, pulse: Pulse) {
                 continue;
             }
         };
-        while !batch.is_empty() && !core.store.is_closed() {
-            match events::insert(&core.store, &batch).await {
-                Ok(()) => batch.clear(),
-                Err(error) => {
-                    tracing::debug!(%error, "events wait for the database");
-                    tokio::time::sleep(AGAIN).await;
-                    pulse.tick();
+        if insert(&core, &batch, &pulse).await.is_err() {
+            // One that can never be written must not hold up the others, of all realms.
+            for one in batch.chunks(1) {
+                if let Err(error) = insert(&core, one, &pulse).await {
+                    tracing::warn!(%error, "an event cannot be stored");
                 }
             }
         }
         core.events.queue.settle(count);
         pulse.tick();
     }
+}
+
+/// Waits for a database that is away; fails where asking again would not help.
+async fn insert(core: &Core, batch: &[Stored], pulse: &Pulse) -> Result<(), keyraft_store::Error> {
+    use keyraft_store::Error::{OutcomeUnknown, Unavailable};
+    while !batch.is_empty() && !core.store.is_closed() {
+        match events::insert(&core.store, batch).await {
+            Err(error @ (Unavailable { .. } | OutcomeUnknown)) => {
+                tracing::debug!(%error, "events wait for the database");
+            }
+            done => return done,
+        }
+        tokio::time::sleep(AGAIN).await;
+        pulse.tick();
+    }
+    Ok(())
 }
 
 /// Events that their realms keep, with ids and times.
