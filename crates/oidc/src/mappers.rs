@@ -17,7 +17,7 @@ use keyraft_core::{UserRecord, mappers::pairwise};
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use crate::tokens::TokenContext;
-use claim_path::ClaimPath;
+use claim_path::{ClaimPath, Reserved};
 use convert::JsonType;
 
 /// Which token is being made.
@@ -227,7 +227,7 @@ impl Mapper {
     /// claim itself or, where a mapper has no say, not at all.
     fn put<'a>(&'a self, claims: &mut Claims<'a>, claim: Option<Claim<'a>>) {
         let Some(claim) = claim else { return };
-        match self.claim.reserved() {
+        match Reserved::of(self.claim.words()) {
             None => claims.other.put_at(self.claim.words().iter().map(String::as_str), claim),
             Some(reserved) => reserved.put(claims, claim),
         }

@@ -72,3 +72,32 @@ async fn nobody_takes_a_credential_from_who_has_more() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn no_kind_of_mapper_writes_what_a_token_is_judged_by() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("judged", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    let mapper = |kind: &str, claim: &str, role: &str| {
+        json!({
+            "name": format!("{kind} {claim} {role}"), "protocol": "openid-connect", "protocolMapper": format!("oidc-{kind}-mapper"),
+            "config": { "claim.name": claim, "claim.value": "forged", "role": role, "user.attribute": "username", "access.token.claim": "true" },
+        })
+    };
+    for kind in ["hardcoded-claim", "usermodel-attribute", "usermodel-realm-role", "usermodel-client-role"] {
+        let mut mappers = vec![mapper("hardcoded-role", "", "sid.forged")];
+        mappers.extend(["sid", "azp", "typ", "${client_id}"].map(|claim| mapper(kind, claim, "")));
+        let shop = Shop::open_with(&realm, kind, json!({ "protocolMappers": mappers })).await?;
+
+        for tokens in
+            [shop.sign_in(&alice).await?, shop.token(&[("grant_type", "client_credentials")]).await?]
+        {
+            let said = claims(tokens.text("access_token")?)?;
+            assert_eq!(
+                json!([said["sid"], said["azp"], said["typ"]]),
+                json!([tokens.body["session_state"], kind, "Bearer"])
+            );
+        }
+    }
+    Ok(())
+}

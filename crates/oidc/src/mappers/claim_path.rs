@@ -63,26 +63,6 @@ impl ClaimPath {
             (word, None) => word.into(),
         }
     }
-
-    pub(super) fn reserved(&self) -> Option<Reserved> {
-        let name = self.0.first()?;
-        let reserved = match name.as_str() {
-            "sub" => Reserved::Sub,
-            "azp" => Reserved::Azp,
-            "aud" => Reserved::Aud,
-            "acr" => Reserved::Acr,
-            "auth_time" => Reserved::AuthTime,
-            // Where role mappers write; a role mapper decides itself.
-            "realm_access" | "resource_access" if self.0.len() > 1 => return None,
-            // Among them claims that bind a token to a key, a session or another token.
-            "jti" | "typ" | "iat" | "exp" | "iss" | "scope" | "nonce" | "session_state" | "at_hash"
-            | "c_hash" | "s_hash" | "realm_access" | "resource_access" | "allowed-origins" | "cnf"
-            | "events" | "aud_x" | "prov" | "reuse_id" | "sid" => Reserved::Untouchable,
-            _ => return None,
-        };
-        // A claim of the protocol has no members.
-        Some(if self.0.len() == 1 { reserved } else { Reserved::Untouchable })
-    }
 }
 
 /// The text with `${client_id}` filled in.
@@ -113,6 +93,27 @@ fn unescaped(text: &str) -> String {
 }
 
 impl Reserved {
+    /// What a path, with everything filled in, would write to.
+    pub(super) fn of(path: &[String]) -> Option<Self> {
+        let name = path.first()?;
+        let reserved = match name.as_str() {
+            "sub" => Self::Sub,
+            "azp" => Self::Azp,
+            "aud" => Self::Aud,
+            "acr" => Self::Acr,
+            "auth_time" => Self::AuthTime,
+            // Where role mappers write; a role mapper decides itself.
+            "realm_access" | "resource_access" if path.len() > 1 => return None,
+            // Among them claims that bind a token to a key, a session or another token.
+            "jti" | "typ" | "iat" | "exp" | "iss" | "scope" | "nonce" | "session_state" | "at_hash"
+            | "c_hash" | "s_hash" | "realm_access" | "resource_access" | "allowed-origins" | "cnf"
+            | "events" | "aud_x" | "prov" | "reuse_id" | "sid" => Self::Untouchable,
+            _ => return None,
+        };
+        // A claim of the protocol has no members.
+        Some(if path.len() == 1 { reserved } else { Self::Untouchable })
+    }
+
     pub(super) fn put<'a>(self, claims: &mut Claims<'a>, claim: Claim<'a>) {
         match (self, claim) {
             (Self::Sub, Claim::Text(text)) => claims.sub = Some(text),
@@ -158,7 +159,7 @@ mod tests {
     fn a_mapper_never_moves_the_end_of_a_token() {
         let mut claims = Claims { exp: Some(1), ..Claims::default() };
         for name in ["exp", "iss", "typ", "jti", "scope", "cnf"] {
-            ClaimPath::parse(name).reserved().unwrap().put(&mut claims, Claim::Number(9));
+            Reserved::of(ClaimPath::parse(name).words()).unwrap().put(&mut claims, Claim::Number(9));
         }
         assert_eq!(claims, Claims { exp: Some(1), ..Claims::default() });
     }

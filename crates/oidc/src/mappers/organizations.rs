@@ -57,7 +57,7 @@ impl Mapper {
     ) {
         let claim = self.claim.words();
         let his = context.scopes.organizations(context.realm, context.user);
-        if self.claim.reserved().is_some() {
+        if super::Reserved::of(self.claim.words()).is_some() {
             return;
         }
         if his.is_empty() {

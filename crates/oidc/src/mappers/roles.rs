@@ -4,7 +4,7 @@ use keyraft_model::{ClientUuid, Role};
 use keyraft_wire::oidc::claim_order;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
 
-use super::{Mapper, Source, Target, claim_path::filled};
+use super::{Mapper, Reserved, Source, Target, claim_path::filled};
 
 /// The roles of one token by their owner, in the order in which tokens list them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -165,6 +165,14 @@ impl Mapper {
     /// Adds role names to a free claim; several clients may write to the same one.
     fn put_roles<'a>(&self, claims: &mut Claims<'a>, path: Vec<String>, roles: &'a [Text<'_>], prefix: &str) {
         let mut names = prefixed(roles, prefix);
+        match Reserved::of(&path) {
+            Some(Reserved::Aud) => {
+                return merge(&mut claims.aud, names.take(if self.multivalued { usize::MAX } else { 1 }));
+            }
+            // Who may name a role, or a client, must not say by that whose token it is.
+            Some(_) => return,
+            None => {}
+        }
         if !self.multivalued {
             if let Some(claim) = names.next().and_then(|name| self.json_type.convert_text(name)) {
                 claims.other.put_at(path, claim);

@@ -84,12 +84,10 @@ impl<'a> TokenBuilder<'a> {
         }
         let target = if self.is_lightweight { Target::LightweightAccessToken } else { Target::AccessToken };
         mappers::apply(self.context.mappers, &self.context, target, &mut claims);
-        if claims.sid.is_none() {
-            // Without a session these say whose authority it has: who may write a mapper must not choose them.
-            claims.azp = Some(self.context.client.client.client_id.as_str().into());
-            if kind.grant == GrantType::TokenExchange.letters() {
-                claims.sub = Some(self.context.user.user.id.as_str().into());
-            }
+        // These say whose authority it has: who may write a mapper must not choose them.
+        claims.azp = Some(self.context.client.client.client_id.as_str().into());
+        if claims.sid.is_none() && kind.grant == GrantType::TokenExchange.letters() {
+            claims.sub = Some(self.context.user.user.id.as_str().into());
         }
         claims
     }
