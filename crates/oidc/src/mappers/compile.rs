@@ -8,6 +8,8 @@ use crate::notes;
 use super::user::{AddressNames, Property};
 use super::{ClaimPath, JsonType, Mapper, Places, Source};
 
+/// Objects within objects of one claim. Writing them takes stack, and no reader of tokens takes many more.
+const MAX_DEPTH: usize = 32;
 /// Adds to what is said of organizations.
 const PRIORITY_ORGANIZATION_GROUPS: u8 = 10;
 /// Renames roles.
@@ -40,7 +42,7 @@ impl Mapper {
                 | Source::RealmRoles { .. }
                 | Source::ClientRoles { .. }
         );
-        if needs_claim && claim.words().is_empty() {
+        if needs_claim && !(1..=MAX_DEPTH).contains(&claim.words().len()) {
             return None;
         }
         Some(Self {

@@ -374,3 +374,12 @@ fn organizations_are_objects_where_more_is_wanted_of_them() {
     assert_eq!(ask(json!({ "addOrganizationAttributes": "true" })), json!({ "acme": { "k": ["v"] } }));
     assert_eq!(ask(json!({ "multivalued": "false" })), json!("acme"));
 }
+
+#[test]
+fn a_claim_that_is_nested_without_end_is_left_out() {
+    let config = json!({ "claim.name": "a.".repeat(100_000), "claim.value": "x" });
+
+    let tokens = tokens(vec![mapper("oidc-hardcoded-claim-mapper", config)], |_| {});
+
+    assert_eq!(value(&tokens.access).get("a"), None);
+}
