@@ -41,6 +41,7 @@ mod login;
 mod loops;
 mod mail;
 mod mail_wires;
+mod mappers;
 mod matrix;
 mod names;
 mod organizations;

@@ -109,6 +109,7 @@ pub fn apply<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>, target: Targ
     for mapper in mappers.iter().filter(|mapper| mapper.places.has(target)) {
         mapper.apply(context, target, claims);
     }
+    roles::adopt(claims);
 }
 
 /// What mappers put beside the tokens, in the answer of the token endpoint. Keycloak does not fill in
@@ -228,9 +229,24 @@ impl Mapper {
     fn put<'a>(&'a self, claims: &mut Claims<'a>, claim: Option<Claim<'a>>) {
         let Some(claim) = claim else { return };
         match Reserved::of(self.claim.words()) {
-            None => claims.other.put_at(self.claim.words().iter().map(String::as_str), claim),
+            None => {
+                let path = self.claim.words();
+                let claim = if self.multivalued { added(claims.other.get_at(path), claim) } else { claim };
+                claims.other.put_at(path.iter().map(String::as_str), claim);
+            }
             Some(reserved) => reserved.put(claims, claim),
         }
+    }
+}
+
+/// A list goes on after the one that another mapper wrote to the same claim.
+fn added<'a>(known: Option<&Claim<'a>>, claim: Claim<'a>) -> Claim<'a> {
+    match (known, claim) {
+        (Some(Claim::List(known)), Claim::List(more)) => {
+            let new = more.into_iter().filter(|one| !known.contains(one));
+            Claim::List(known.iter().cloned().chain(new).collect())
+        }
+        (_, claim) => claim,
     }
 }
 

@@ -117,6 +117,7 @@ impl Reserved {
     pub(super) fn put<'a>(self, claims: &mut Claims<'a>, claim: Claim<'a>) {
         match (self, claim) {
             (Self::Sub, Claim::Text(text)) => claims.sub = Some(text),
+            (Self::Sub, Claim::Number(number)) => claims.sub = Some(number.to_string().into()),
             (Self::Azp, Claim::Text(text)) => claims.azp = Some(text),
             (Self::Acr, Claim::Text(text)) => claims.acr = Some(text),
             (Self::AuthTime, Claim::Number(secs)) => claims.auth_time = Some(secs),

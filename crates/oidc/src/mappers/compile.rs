@@ -160,7 +160,9 @@ const fn priority(source: &Source) -> u8 {
 fn places(mapper: &ProtocolMapper, source: &Source) -> Places {
     let is = |name| mapper.is_config(name);
     let or = |name, otherwise| if mapper.config(name).is_some() { is(name) } else { otherwise };
-    let (access, id) = (is("access.token.claim"), is("id.token.claim"));
+    // These two had no switches in earlier releases of Keycloak, whose exports say nothing.
+    let is_usual = matches!(source, Source::AllowedOrigins | Source::AudienceResolve);
+    let (access, id) = (or("access.token.claim", is_usual), is("id.token.claim"));
     let all = Places {
         access,
         lightweight: is("lightweight.claim"),

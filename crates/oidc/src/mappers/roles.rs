@@ -3,8 +3,9 @@
 use keyraft_model::{ClientUuid, Role};
 use keyraft_wire::oidc::claim_order;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
+use serde_json::Value;
 
-use super::{Mapper, Reserved, Source, Target, claim_path::filled};
+use super::{Mapper, Reserved, Source, Target, added, claim_path::filled};
 
 /// The roles of one token by their owner, in the order in which tokens list them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -183,12 +184,32 @@ impl Mapper {
         if names.is_empty() {
             return;
         }
-        let mut list = match claims.other.get_at(&path) {
-            Some(Claim::List(known)) => known.clone(),
-            _ => Vec::new(),
-        };
-        list.extend(names.into_iter().filter(|name| !list.contains(name)).collect::<Vec<_>>());
-        claims.other.put_at(path, Claim::List(list));
+        let list = added(claims.other.get_at(&path), Claim::List(names));
+        claims.other.put_at(path, list);
+    }
+}
+
+/// Joins the roles that other mappers wrote to those of role mappers, which would be written in their place.
+pub(super) fn adopt(claims: &mut Claims<'_>) {
+    let written = |name| claims.other.get(name).and_then(|claim| serde_json::to_value(claim).ok());
+    let roles = |of: &Value| {
+        let names = of["roles"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        names.map(|name| Text::from(name.to_owned())).collect::<Vec<_>>().into_iter()
+    };
+    if !claims.realm_roles.is_empty()
+        && let Some(realm) = written("realm_access")
+    {
+        merge(&mut claims.realm_roles, roles(&realm));
+    }
+    if !claims.client_roles.is_empty()
+        && let Some(Value::Object(clients)) = written("resource_access")
+    {
+        for (owner, of) in clients {
+            match claims.client_roles.iter_mut().find(|(known, _)| *known == owner) {
+                Some((_, known)) => merge(known, roles(&of)),
+                None => claims.client_roles.push((owner.into(), roles(&of).collect())),
+            }
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Values that mappers read from a user and his groups.
 
 use keyraft_core::{RealmView, UserRecord};
-use keyraft_model::{Group, ProtocolMapper, User};
+use keyraft_model::{ProtocolMapper, User};
 use keyraft_wire::oidc::claims::{Claim, Object};
 
 use super::convert::JsonType;
@@ -73,8 +73,9 @@ pub(super) fn attribute<'a>(
     let own = own_attribute(&record.user, name);
     let mut values: Vec<&'a str> = own.collect();
     if values.is_empty() || aggregate {
-        let lines = record.groups.iter().map(|id| realm.groups.with_ancestors(id));
-        let mut found = lines.filter_map(|line| group_attribute(&line, name));
+        let groups = record.groups.iter().flat_map(|id| realm.groups.with_ancestors(id));
+        let mut found =
+            groups.filter_map(|group| group.attributes.get(name).filter(|values| !values.is_empty()));
         if aggregate {
             for value in found.flatten() {
                 if !values.contains(&value.as_str()) {
@@ -97,10 +98,6 @@ fn own_attribute<'a>(user: &'a User, name: &str) -> impl Iterator<Item = &'a str
         _ => (None, user.attributes.get(name).map_or(&[][..], Vec::as_slice)),
     };
     one.into_iter().chain(many.iter().map(String::as_str))
-}
-
-fn group_attribute<'a>(line: &[&'a Group], name: &str) -> Option<&'a Vec<String>> {
-    line.iter().find_map(|group| group.attributes.get(name).filter(|values| !values.is_empty()))
 }
 
 /// Paths or names of the groups that a user is in himself.

@@ -1,0 +1,68 @@
+//! Protocol mappers that meet in one claim, or say less than they could.
+
+use anyhow::Result;
+use serde_json::{Value, json};
+
+use crate::{
+    keyraft,
+    shop::{Shop, claims},
+};
+
+fn mapper(kind: &str, config: &Value) -> Value {
+    json!({ "name": format!("{kind} {config}"), "protocol": "openid-connect", "protocolMapper": format!("oidc-{kind}-mapper"), "config": config })
+}
+
+fn listing(kind: &str, claim: &str, attribute: &str) -> Value {
+    let config = json!({
+        "claim.name": claim, "user.attribute": attribute, "multivalued": "true", "aggregate.attrs": "true", "access.token.claim": "true",
+    });
+    mapper(kind, &config)
+}
+
+/// The access token of somebody in the group `/north/depot`, at a client with these mappers alone.
+async fn token(mappers: &[Value]) -> Result<Value> {
+    let keyraft = keyraft().await?;
+    let depot = json!({ "name": "depot", "attributes": { "keys": ["gate"], "codes": ["safe"] } });
+    let north = json!({ "name": "north", "attributes": { "keys": ["hall"] }, "subGroups": [depot] });
+    let realm = keyraft.realm("mapped", json!({ "groups": [north] })).await?;
+    let alice = realm.person_with("alice", json!({ "groups": ["/north/depot"] })).await?;
+    let client = json!({ "protocolMappers": mappers, "defaultClientScopes": ["basic"], "webOrigins": ["http://shop.test"] });
+    let shop = Shop::open_with(&realm, "shop", client).await?;
+    claims(shop.sign_in(&alice).await?.text("access_token")?)
+}
+
+fn holds(list: &Value, names: &[&str]) -> bool {
+    list.as_array().is_some_and(|list| names.iter().all(|name| list.contains(&json!(name))))
+}
+
+#[tokio::test]
+async fn lists_add_up_over_mappers_and_over_the_groups_above() -> Result<()> {
+    let said = token(&["keys", "codes"].map(|name| listing("usermodel-attribute", "opens", name))).await?;
+
+    assert!(holds(&said["opens"], &["gate", "hall", "safe"]), "{said}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn other_mappers_add_to_the_roles() -> Result<()> {
+    let said = token(&[
+        listing("group-membership", "realm_access.roles", ""),
+        listing("usermodel-realm-role", "realm_access.roles", ""),
+        listing("usermodel-attribute", "resource_access.vault.roles", "codes"),
+        listing("usermodel-client-role", "resource_access.${client_id}.roles", ""),
+    ])
+    .await?;
+
+    assert!(holds(&said["realm_access"]["roles"], &["depot", "offline_access"]), "{said}");
+    assert!(holds(&said["resource_access"]["vault"]["roles"], &["safe"]), "{said}");
+    assert!(holds(&said["resource_access"]["account"]["roles"], &["view-profile"]), "{said}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn audience_and_origins_need_no_switch() -> Result<()> {
+    let said = token(&["audience-resolve", "allowed-origins"].map(|kind| mapper(kind, &json!({})))).await?;
+
+    assert_eq!((&said["aud"], &said["allowed-origins"]), (&json!("account"), &json!(["http://shop.test"])));
+    Ok(())
+}
