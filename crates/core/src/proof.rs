@@ -10,7 +10,7 @@ use keyraft_crypto::{
     otp::{Otp, OtpKind},
     password::{self, Hash, HashParameters},
 };
-use keyraft_model::{Credential, DurationMs, Event, User, UserId};
+use keyraft_model::{Credential, DurationMs, Event, User, UserId, text};
 
 use crate::{
     Core, Error, RealmView, UserRecord,
@@ -52,7 +52,7 @@ impl Core {
         let reservation = match attempts::reserve(&self.sessions, &realm.realm, id).await? {
             Admission::Allowed(reservation) => reservation,
             Admission::Locked => {
-                self.compare_decoy(realm, name, password, ip).await?;
+                self.compare_decoy(realm, id, name, password, ip).await?;
                 return Ok(Proof::Locked);
             }
         };
@@ -65,7 +65,7 @@ impl Core {
             let stored = stored.iter().find(|credential| credential.kind == "password" && is_possible);
             match user.zip(stored) {
                 Some((user, credential)) => self.compare(realm, &user.user, credential, password, ip).await,
-                None => self.compare_decoy(realm, name, password, ip).await.map(|()| false),
+                None => self.compare_decoy(realm, id, name, password, ip).await.map(|()| false),
             }
         }
         .await;
@@ -162,16 +162,35 @@ impl Core {
     async fn compare_decoy(
         &self,
         realm: &RealmView,
+        user: Option<&UserId>,
         name: &str,
         password: Secret,
         ip: &str,
     ) -> Result<(), Error> {
-        let kinds = self.hash_kinds(realm).await?;
+        let decoy = self.decoy(realm, user, name).await?;
+        self.hasher.verify(ip, &decoy, password).await.map(drop).map_err(hashing)
+    }
+
+    /// The hash that a password is compared with where none can be right.
+    ///
+    /// One name costs the same however it is spelt, whatever password comes with it, and locked out or not.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn decoy(&self, realm: &RealmView, user: Option<&UserId>, name: &str) -> Result<Hash, Error> {
+        let held = match user {
+            Some(id) => self.credentials(&realm.realm.id, id).await?,
+            None => Vec::new(),
+        };
+        let own = held.iter().find(|credential| credential.kind == "password");
+        let kinds = match own.and_then(|own| Hash::from_keycloak(&own.credential_data, &own.secret_data).ok())
+        {
+            Some(hash) => vec![*hash.parameters()],
+            None => self.hash_kinds(realm).await?,
+        };
         let seed = self.keys.derive("decoy", realm.realm.id.as_str());
         let seed = seed.current().keyed_hash(b"seed");
-        let decoy = password::decoy(&seed, name, &kinds);
-        self.hasher.verify(ip, &decoy, password).await.map_err(hashing)?;
-        Ok(())
+        Ok(password::decoy(&seed, &text::lower(name.trim()), &kinds))
     }
 
     /// The kinds of hash that a realm's users hold, sampled: what a decoy is drawn from.

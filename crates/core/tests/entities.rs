@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use keyraft_cluster::Cluster;
 use keyraft_core::{Core, Error};
+use keyraft_crypto::password::{self, HashParameters};
 use keyraft_model::{Credential, User, UserId};
 use keyraft_store::{Db, changes, clients, realms, users};
 use support::{Folder, Place, cluster, fill, node, stop, store, within};
@@ -91,6 +92,33 @@ async fn a_name_and_a_credential_that_one_node_gives_on_count_at_the_other_at_on
 
         here.delete_credential(&realm, &alice, &password.id).await.expect("deletes");
         assert_eq!(there.credentials(lab, &alice).await.expect("reads"), []);
+        there.store.close().await;
+        stop(here).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_decoy_is_the_same_for_each_spelling_and_of_the_kind_that_its_user_holds() {
+    let folder = Folder::new();
+    for place in Place::each(&folder) {
+        let Two { here, there, .. } = Two::nodes(&place, &folder).await;
+        let (realm, alice) = (here.realm("lab").await.expect("reads").expect("is"), UserId::from("alice"));
+        let decoy = async |user, name| here.decoy(&realm, user, name).await.expect("draws");
+        assert_eq!(decoy(None, "Carol").await.secret_data(), decoy(None, " carol").await.secret_data());
+
+        let rare = HashParameters::from_policy(Some("pbkdf2"), Some(7)).expect("a kind");
+        let hash = password::decoy(b"", "", &[rare]);
+        let (credential_data, secret_data) = (hash.credential_data(), hash.secret_data());
+        let hers = Credential {
+            id: "hers".into(),
+            kind: "password".into(),
+            credential_data,
+            secret_data,
+            ..Credential::default()
+        };
+        here.add_credential(&realm, &alice, &hers).await.expect("adds");
+
+        assert_eq!(decoy(Some(&alice), "alice").await.parameters(), &rare);
         there.store.close().await;
         stop(here).await;
     }
