@@ -44,6 +44,7 @@ mod mail_wires;
 mod mappers;
 mod matrix;
 mod names;
+mod offline;
 mod organizations;
 mod original;
 mod outage;

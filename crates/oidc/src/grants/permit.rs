@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::command::OfflineGrant;
 use keyraft_cluster::session::{Kind, Notes, UserSession};
-use keyraft_core::{UserRecord, limits, sessions::Started};
+use keyraft_core::{UserRecord, consent_screen, limits, sessions::Started};
 use keyraft_model::{UnixMs, UserId};
 use keyraft_wire::oauth::token_request::GrantType;
 
@@ -28,6 +28,7 @@ impl Permit {
     ) -> Result<Self, GrantError> {
         let (realm, user) = (&request.asked.realm, request.enabled_user(user).await?);
         let granted = GrantedScopes::of(realm, request.client, Some(&scope));
+        check_consent(request, &user, &granted).await?;
         let offline = granted.is_offline().then(|| OfflineGrant {
             session_limits: limits::of_session(&realm.realm, Kind::Offline, false),
             client_limits: limits::of_client_session(&realm.realm, &request.client.client, Kind::Offline),
@@ -73,4 +74,22 @@ impl Permit {
             now,
         })
     }
+}
+
+/// What a person allowed can be taken back before a code is redeemed, and between two refreshes.
+pub(super) async fn check_consent(
+    request: &Redemption<'_>,
+    user: &UserRecord,
+    granted: &GrantedScopes<'_>,
+) -> Result<(), GrantError> {
+    let (realm, client) = (&request.asked.realm, &request.client.client);
+    if !client.consent_required {
+        return Ok(());
+    }
+    let asked = consent_screen::asked_for(realm, client, user, granted.iter());
+    if asked.is_empty() {
+        return Ok(());
+    }
+    let given = request.oidc.core.consent(&realm.realm.id, &user.user.id, &client.id).await?;
+    if consent_screen::is_missing(&asked, given.as_ref()) { Err(GrantError::ConsentGone) } else { Ok(()) }
 }

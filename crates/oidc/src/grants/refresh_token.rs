@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use keyraft_cluster::command::{RotateRefresh, Rotation, Used};
 use keyraft_cluster::session::{Kind, Notes, UserSession};
-use keyraft_core::{UserRecord, consent_screen, limits};
+use keyraft_core::limits;
 use keyraft_crypto::random;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_wire::oauth::token_request::GrantType;
 
-use super::{GrantError, Redemption};
+use super::{GrantError, Redemption, permit::check_consent};
 use crate::tokens::GrantedScopes;
 use crate::tokens::issue::{Authorization, Rotated};
 use crate::tokens::verify::{self, Invalid, Token};
@@ -115,24 +115,6 @@ fn check_client_session(
         held.ok_or(if is_over { GrantError::NoOfflineSession } else { GrantError::NoClientSession })?;
     let is_alive = now < limits::client_session_end(&request.asked.realm.realm, client, session, held);
     if is_alive && token.issued() >= held.started.secs() { Ok(()) } else { Err(GrantError::NoClientSession) }
-}
-
-/// What a person allowed can be taken back between two refreshes.
-async fn check_consent(
-    request: &Redemption<'_>,
-    user: &UserRecord,
-    granted: &GrantedScopes<'_>,
-) -> Result<(), GrantError> {
-    let (realm, client) = (&request.asked.realm, &request.client.client);
-    if !client.consent_required {
-        return Ok(());
-    }
-    let asked = consent_screen::asked_for(realm, client, user, granted.iter());
-    if asked.is_empty() {
-        return Ok(());
-    }
-    let given = request.oidc.core.consent(&realm.realm.id, &user.user.id, &client.id).await?;
-    if consent_screen::is_missing(&asked, given.as_ref()) { Err(GrantError::ConsentGone) } else { Ok(()) }
 }
 
 async fn rotate(

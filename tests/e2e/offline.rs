@@ -1,0 +1,29 @@
+//! Offline access: what it rests on, and what it leaves of the browser's session.
+
+use anyhow::Result;
+use http::Method;
+use keyraft_harness::{Agent, Person};
+use serde_json::json;
+
+use crate::{
+    keyraft,
+    shop::{Shop, parameter},
+};
+
+async fn code(shop: &Shop<'_>, agent: &mut Agent, person: &Person) -> Result<String> {
+    parameter(&agent.sign_in(&shop.authorize(&[("scope", "openid offline_access")])?, person).await?, "code")
+}
+
+#[tokio::test]
+async fn a_code_gives_nothing_that_needs_a_consent_which_is_not_there() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("unasked", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let code = code(&shop, &mut Agent::new(&keyraft), &alice).await?;
+
+    let client = realm.path(&format!("/clients/{}", shop.uuid));
+    keyraft.admin(Method::PUT, &client, Some(json!({ "consentRequired": true }))).await?;
+
+    assert_eq!(shop.redeem(&code).await?.refusal(), (400, "invalid_scope"));
+    Ok(())
+}
