@@ -27,3 +27,18 @@ async fn a_code_gives_nothing_that_needs_a_consent_which_is_not_there() -> Resul
     assert_eq!(shop.redeem(&code).await?.refusal(), (400, "invalid_scope"));
     Ok(())
 }
+
+#[tokio::test]
+async fn an_administrator_who_signs_somebody_out_makes_his_offline_tokens_stale() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("stale", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let tokens = shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &alice).await?).await?;
+    // Tokens tell their age in seconds.
+    tokio::time::sleep(std::time::Duration::from_millis(1_100)).await;
+
+    keyraft.admin(Method::POST, &realm.path(&format!("/users/{}/logout", alice.id)), None).await?;
+
+    assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.text("error_description")?, "Stale token");
+    Ok(())
+}

@@ -239,6 +239,10 @@ impl Replay {
         if let Some(wait) = step.wait {
             std::thread::sleep(Duration::from_millis(wait));
         }
+        if let Some(tick) = step.tick {
+            let gone = std::time::UNIX_EPOCH.elapsed()?.subsec_millis();
+            std::thread::sleep(Duration::from_millis((1_000 - gone + tick).into()));
+        }
         for call in &step.admin {
             let path = self.filled(&call.path)?;
             self.admin(&call.method, &path, call.json.as_ref())?;

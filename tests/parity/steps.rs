@@ -20,6 +20,7 @@ pub(crate) struct Steps {
 pub(crate) struct Step {
     n: Numbers,
     pub(crate) wait: Option<u64>,
+    pub(crate) tick: Option<u32>,
     #[serde(default)]
     pub(crate) admin: Vec<Call>,
     pub(crate) fresh: Option<String>,

@@ -11,7 +11,7 @@ use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{GrantError, Redemption, permit::check_consent};
 use crate::tokens::GrantedScopes;
-use crate::tokens::issue::{Authorization, Rotated};
+use crate::tokens::issue::{Authorization, Rotated, not_before};
 use crate::tokens::verify::{self, Invalid, Token};
 
 /// Redeems it. A `scope` parameter narrows this answer, unless the token is an offline one; the new refresh token
@@ -34,8 +34,7 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     let kind = if token.is_offline() { Kind::Offline } else { Kind::Online };
     let session = find(&request, &token, kind).await?;
     let user = request.enabled_user(&session.user).await?;
-    // Not the user's own `notBefore`: signing a person out leaves his offline sessions alone, as in Keycloak.
-    if token.issued() < request.asked.realm.realm.not_before.max(request.client.client.not_before) {
+    if token.issued() < not_before(&request.asked.realm, request.client, &user) {
         return Err(GrantError::RefreshTokenStale);
     }
     check_client_session(&request, &session, &token, now)?;
