@@ -58,6 +58,8 @@ async fn each_step_is_one_command_and_a_protected_login_two() -> Result<()> {
             let tokens = server.writes(1, "code", shop.redeem(&parameter(&back, "code")?)).await?;
             let tokens = server.writes(1, "refresh", shop.refresh(tokens.text("refresh_token")?)).await?;
             assert!(server.writes(0, "introspection", shop.is_active(tokens.text("access_token")?)).await?);
+            // A login for offline access has left the browser no session.
+            let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
             server.writes(1, "single sign-on", shop.code(&mut agent, &alice)).await?;
             let out = format!("{}?id_token_hint={}", realm.endpoint("logout"), tokens.text("id_token")?);
             server.writes(1, "logout", agent.open(&out)).await?;

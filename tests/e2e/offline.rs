@@ -42,3 +42,34 @@ async fn an_administrator_who_signs_somebody_out_makes_his_offline_tokens_stale(
     assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.text("error_description")?, "Stale token");
     Ok(())
 }
+
+#[tokio::test]
+async fn a_login_for_offline_access_alone_leaves_no_session() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("alone", json!({})).await?;
+    let (shop, blog) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "blog").await?);
+    for (name, left) in [("alone", 0), ("before", 1), ("again", 1), ("joined", 1)] {
+        let (person, mut agent) = (realm.person(name).await?, Agent::new(&keyraft));
+        if name == "before" {
+            shop.code(&mut agent, &person).await?;
+            tokio::time::sleep(std::time::Duration::from_millis(2)).await;
+        }
+        let code = code(&shop, &mut agent, &person).await?;
+        tokio::time::sleep(std::time::Duration::from_millis(2)).await;
+        if name == "again" {
+            shop.code(&mut agent, &person).await?;
+        }
+        if name == "joined" {
+            // Keycloak ends the session under this client too.
+            blog.code(&mut agent, &person).await?;
+        }
+
+        let tokens = shop.redeem(&code).await?;
+
+        let sessions = keyraft.read(&realm.path(&format!("/users/{}/sessions", person.id))).await?;
+        assert_eq!(sessions.as_array().map(Vec::len), Some(left), "{name}");
+        assert_eq!(shop.userinfo(tokens.text("access_token")?).await?.status, 200);
+        assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 200);
+    }
+    Ok(())
+}

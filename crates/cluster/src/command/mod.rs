@@ -270,7 +270,7 @@ pub enum Command {
     /// Ends a login in which a person proved who he is: his session, and with it the end of his count of failures.
     SignIn(SignIn),
     /// Redeems a code that grants `offline_access`: [`Command::RedeemCode`] and [`Command::StartOffline`], both or
-    /// neither. The answer has the offline session.
+    /// neither. The answer has the offline session. An online one that began with this code and was not used since ends.
     RedeemOffline(RedeemCode, OfflineGrant),
     /// Takes the time step of a one-time code and does what it was typed for, both or neither. The answer is that of what
     /// follows, or `Taken(false)`.

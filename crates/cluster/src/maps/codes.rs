@@ -62,8 +62,12 @@ pub(crate) fn redeem_offline(state: &State, code: &RedeemCode, grant: &OfflineGr
         let offline = clients::start_offline(state, &code.sid, &code.client, grant);
         // No room, or a row has to be read first: the code stays fresh for the next try.
         let Outcome::Started { session: started, .. } = offline.outcome else { return offline };
-        *session = started;
+        let online = std::mem::replace(session, started);
         decision.changes.extend(offline.changes);
+        // Who signed in for offline access alone keeps no session in that browser, as in Keycloak since 26.1.
+        let first = find(state, &code.sid, &code.hash)
+            .filter(|code| code.issued == online.started && online.last_use == online.started);
+        decision.changes.extend(first.map(|code| Change::End { sid: code.sid, kind: Kind::Online }));
     }
     decision
 }
