@@ -73,3 +73,24 @@ async fn a_login_for_offline_access_alone_leaves_no_session() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_spent_offline_token_stays_spent_while_another_keeps_its_session_alive() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm =
+        keyraft.realm("spent", json!({ "revokeRefreshToken": true, "offlineSessionIdleTimeout": 5 })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    shop.code(&mut agent, &alice).await?;
+    let spent = shop.redeem(&code(&shop, &mut agent, &alice).await?).await?;
+    let mut other = shop.redeem(&code(&shop, &mut agent, &alice).await?).await?;
+    assert_eq!(shop.refresh(spent.text("refresh_token")?).await?.status, 200);
+
+    for _ in 0..14 {
+        tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+        other = shop.refresh(other.text("refresh_token")?).await?;
+    }
+
+    assert_eq!(shop.refresh(spent.text("refresh_token")?).await?.refusal(), (400, "invalid_grant"));
+    Ok(())
+}

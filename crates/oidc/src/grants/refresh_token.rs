@@ -147,6 +147,9 @@ async fn rotate(
 
 /// How long the chain must be remembered: as long as a refresh token can live.
 fn lifespan(session: &UserSession, realm: &keyraft_model::Realm) -> DurationMs {
-    let limits = limits::of_session(realm, session.kind, session.remember_me);
-    limits.max.or(limits.idle).unwrap_or(DurationMs(i64::MAX))
+    match session.kind {
+        Kind::Online => realm.session_max(session.remember_me),
+        // It need not have an end of its own, and another chain may keep its session alive.
+        Kind::Offline => DurationMs(i64::MAX),
+    }
 }
