@@ -95,3 +95,59 @@ async fn a_client_may_end_its_part_of_a_session_sooner() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn odd_lifespans_mean_what_they_mean_in_keycloak() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let cases = [
+        (
+            json!({ "clientSessionIdleTimeout": 100 }),
+            json!({ "client.session.idle.timeout": "0" }),
+            "openid",
+            "refresh_expires_in",
+            100,
+        ),
+        (
+            json!({ "ssoSessionIdleTimeout": 0, "ssoSessionMaxLifespan": 0 }),
+            json!({}),
+            "openid",
+            "refresh_expires_in",
+            1_800,
+        ),
+        (
+            json!({}),
+            json!({ "client.offline.session.max.lifespan": "100" }),
+            "offline_access",
+            "expires_in",
+            100,
+        ),
+        (
+            json!({ "offlineSessionMaxLifespanEnabled": true }),
+            json!({ "access.token.lifespan": "-1" }),
+            "offline_access",
+            "expires_in",
+            36_000,
+        ),
+    ];
+    for (number, (settings, attributes, scope, member, secs)) in cases.into_iter().enumerate() {
+        let realm = keyraft.realm(&format!("odd-{number}"), settings).await?;
+        let shop = Shop::open_with(&realm, "shop", json!({ "attributes": attributes })).await?;
+        let alice = realm.person("alice").await?;
+
+        let tokens = shop
+            .token(&[
+                ("grant_type", "password"),
+                ("username", "alice"),
+                ("password", &alice.password),
+                ("scope", scope),
+            ])
+            .await?;
+
+        assert!(
+            tokens.body[member] == secs || tokens.body[member] == secs - 1,
+            "{number}: {}",
+            tokens.body[member]
+        );
+    }
+    Ok(())
+}

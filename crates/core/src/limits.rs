@@ -15,16 +15,16 @@ pub fn of_session(realm: &Realm, kind: Kind, remembered: bool) -> Limits {
             max: realm
                 .offline_session_max_lifespan_enabled
                 .then(|| DurationMs::from_secs(realm.offline_session_max_lifespan)),
-            idle: Some(DurationMs::from_secs(realm.offline_session_idle_timeout)),
+            idle: Some(realm.offline_session_idle()),
         },
     }
 }
 
 /// The limits of a client session, beside those of its user session: the client's attribute, else the
-/// realm's setting; 0 means none.
+/// realm's setting; 0 says nothing.
 pub fn of_client_session(realm: &Realm, client: &Client, kind: Kind) -> Limits {
     let pick = |attribute: &str, realm_secs: i64| {
-        let secs = client.attribute_number(attribute).unwrap_or(realm_secs);
+        let secs = client.attribute_number(attribute).filter(|secs| *secs > 0).unwrap_or(realm_secs);
         (secs > 0).then(|| DurationMs::from_secs(secs))
     };
     match kind {
@@ -33,9 +33,15 @@ pub fn of_client_session(realm: &Realm, client: &Client, kind: Kind) -> Limits {
             idle: pick("client.session.idle.timeout", realm.client_session_idle_timeout),
         },
         Kind::Offline => Limits {
-            max: realm.offline_session_max_lifespan_enabled.then_some(()).and_then(|()| {
-                pick("client.offline.session.max.lifespan", realm.client_offline_session_max_lifespan)
-            }),
+            // The realm's switch is for the realm's setting: a client's own holds without it.
+            max: pick(
+                "client.offline.session.max.lifespan",
+                if realm.offline_session_max_lifespan_enabled {
+                    realm.client_offline_session_max_lifespan
+                } else {
+                    0
+                },
+            ),
             idle: pick("client.offline.session.idle.timeout", realm.client_offline_session_idle_timeout),
         },
     }
@@ -96,12 +102,9 @@ fn capped(
     now: UnixMs,
 ) -> UnixMs {
     let left = session.and_then(|(session, held)| hard_end(realm, client, session, held));
-    if lifespan < 0 {
-        // Keycloak: -1 means "as long as the session may last".
-        let session_max = DurationMs::from_secs(realm.sso_session_max_lifespan);
-        return left.unwrap_or_else(|| now.plus(session_max));
-    }
-    let end = now.plus(DurationMs::from_secs(lifespan));
+    // Keycloak: -1 means "as long as a session in a browser may last".
+    let longest = realm.session_max(session.is_some_and(|(session, _)| session.remember_me));
+    let end = now.plus(if lifespan < 0 { longest } else { DurationMs::from_secs(lifespan) });
     left.map_or(end, |left| end.min(left))
 }
 

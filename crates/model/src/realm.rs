@@ -141,7 +141,7 @@ impl Realm {
         DurationMs::from_secs(either(
             remembered,
             self.sso_session_idle_timeout_remember_me,
-            self.sso_session_idle_timeout,
+            set_or(self.sso_session_idle_timeout, 30 * 60),
         ))
     }
 
@@ -150,8 +150,13 @@ impl Realm {
         DurationMs::from_secs(either(
             remembered,
             self.sso_session_max_lifespan_remember_me,
-            self.sso_session_max_lifespan,
+            set_or(self.sso_session_max_lifespan, 10 * 3_600),
         ))
+    }
+
+    /// How long an offline session may go unused.
+    pub fn offline_session_idle(&self) -> DurationMs {
+        DurationMs::from_secs(set_or(self.offline_session_idle_timeout, 30 * 86_400))
     }
 
     /// What people call the realm: its display name, else its name.
@@ -160,8 +165,14 @@ impl Realm {
     }
 }
 
+/// Seconds as they are set, or as Keycloak takes them where they are not.
+fn set_or(secs: i64, usual: i64) -> i64 {
+    if secs > 0 { secs } else { usual }
+}
+
+/// Who asks to be remembered is not forgotten sooner.
 fn either(remembered: bool, special: i64, normal: i64) -> i64 {
-    if remembered && special > 0 { special } else { normal }
+    if remembered { special.max(normal) } else { normal }
 }
 
 /// Members of a broker's `config` that are secrets.
