@@ -151,3 +151,22 @@ async fn odd_lifespans_mean_what_they_mean_in_keycloak() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_refresh_token_lives_as_long_as_it_says_after_a_limit_was_raised() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let case = async |limit: &str, revokes: bool| {
+        let realm = keyraft.realm(limit, json!({ limit: 6, "revokeRefreshToken": revokes })).await?;
+        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        let tokens = shop.sign_in(&alice).await?;
+        realm.change(json!({ limit: 600 })).await?;
+        let tokens = shop.refresh(tokens.text("refresh_token")?).await?;
+
+        tokio::time::sleep(Duration::from_secs(7)).await;
+
+        assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 200, "{limit}");
+        anyhow::Ok(())
+    };
+    case("ssoSessionMaxLifespan", true).await?;
+    case("clientSessionMaxLifespan", false).await
+}

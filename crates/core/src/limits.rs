@@ -47,6 +47,13 @@ pub fn of_client_session(realm: &Realm, client: &Client, kind: Kind) -> Limits {
     }
 }
 
+/// Whether a session holds the limits that realm and client have now. Longer ones count for it only once it does.
+pub fn are_present(realm: &Realm, client: Option<&Client>, session: &UserSession) -> bool {
+    let held = client.and_then(|client| Some((client, session.clients.get(&client.id)?)));
+    session.limits == of_session(realm, session.kind, session.remember_me)
+        && held.is_none_or(|(client, held)| held.limits == of_client_session(realm, client, session.kind))
+}
+
 /// When a user session ends by the realm's *present* limits; the earlier of that and what was computed.
 pub fn session_end(realm: &Realm, session: &UserSession) -> UnixMs {
     let present = of_session(realm, session.kind, session.remember_me);

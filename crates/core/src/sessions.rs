@@ -204,7 +204,8 @@ impl Sessions {
         now: UnixMs,
     ) -> Result<(), Error> {
         let held = client.and_then(|client| session.clients.get(&client.id));
-        if !session.needs_touch(now) && held.is_none_or(|held| !held.needs_touch(now)) {
+        let is_known = !session.needs_touch(now) && held.is_none_or(|held| !held.needs_touch(now));
+        if is_known && limits::are_present(&realm.realm, client, session) {
             return Ok(());
         }
         let touch = Touch {

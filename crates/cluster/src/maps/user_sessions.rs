@@ -188,7 +188,10 @@ pub(crate) fn touch(state: &State, touch: &Touch) -> Decision {
     };
     let held = touch.client.as_ref().and_then(|client| session.clients.get(client));
     let is_known = !session.needs_touch(now) && held.is_none_or(|held| !held.needs_touch(now));
-    if is_known && session.limits == touch.limits {
+    if is_known
+        && session.limits == touch.limits
+        && held.is_none_or(|held| held.limits == touch.client_limits)
+    {
         // Another request noted the use of this moment already.
         return Decision::only(Outcome::Done { now });
     }

@@ -47,11 +47,14 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     if kind == Kind::Offline && !granted.permitted(&request.asked.realm, &user).is_offline() {
         return Err(GrantError::OfflineNotGranted);
     }
-    let (session, rotation, now) = if request.asked.realm.realm.revoke_refresh_token {
+    let (realm, client) = (&request.asked.realm, Some(&request.client.client));
+    // A rotation notes the use itself, but knows nothing of limits.
+    if !realm.realm.revoke_refresh_token || !limits::are_present(&realm.realm, client, &session) {
+        request.oidc.core.sessions.touch(realm, &session, client, now).await?;
+    }
+    let (session, rotation, now) = if realm.realm.revoke_refresh_token {
         rotate(&request, &token, &session).await?
     } else {
-        let client = Some(&request.client.client);
-        request.oidc.core.sessions.touch(&request.asked.realm, &session, client, now).await?;
         (Arc::unwrap_or_clone(session), None, now)
     };
     Ok(Authorization {
