@@ -94,3 +94,25 @@ async fn a_spent_offline_token_stays_spent_while_another_keeps_its_session_alive
     assert_eq!(shop.refresh(spent.text("refresh_token")?).await?.refusal(), (400, "invalid_grant"));
     Ok(())
 }
+
+#[tokio::test]
+async fn what_an_administrator_takes_back_counts_for_codes_and_introspection() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("back", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let tokens = shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &alice).await?).await?;
+    let pending = shop.code(&mut Agent::new(&keyraft), &alice).await?;
+    assert!(shop.is_active(tokens.text("access_token")?).await?);
+
+    let client = realm.path(&format!("/clients/{}", shop.uuid));
+    keyraft.admin(Method::PUT, &client, Some(json!({ "standardFlowEnabled": false }))).await?;
+    let roles = realm.path(&format!("/users/{}/role-mappings/realm", alice.id));
+    keyraft.admin(Method::DELETE, &roles, Some(keyraft.read(&roles).await?)).await?;
+
+    assert_eq!(
+        shop.redeem(&pending).await?.text("error_description")?,
+        "Client not allowed to exchange code"
+    );
+    assert!(!shop.is_active(tokens.text("access_token")?).await?);
+    Ok(())
+}

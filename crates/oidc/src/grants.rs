@@ -163,6 +163,7 @@ impl GrantError {
             Self::DeviceDenied => ErrorCode::AccessDenied,
             Self::CodeNotValid
             | Self::CodeOfOtherClient
+            | Self::StandardFlowOff
             | Self::RedirectUri
             | Self::VerifierMissing
             | Self::VerifierUnexpected
@@ -190,10 +191,9 @@ impl GrantError {
             | Self::DeviceGrantOff
             | Self::DeviceCodeNotValid
             | Self::DeviceCodeOfOtherClient => ErrorCode::InvalidGrant,
-            Self::DirectGrantOff
-            | Self::StandardFlowOff
-            | Self::PublicServiceAccount
-            | Self::ServiceAccountOff => ErrorCode::UnauthorizedClient,
+            Self::DirectGrantOff | Self::PublicServiceAccount | Self::ServiceAccountOff => {
+                ErrorCode::UnauthorizedClient
+            }
             Self::ConsentRequired => ErrorCode::InvalidClient,
             Self::OfflineNotAllowed => ErrorCode::NotAllowed,
             Self::ConsentGone | Self::Scope(_) => ErrorCode::InvalidScope,

@@ -176,9 +176,18 @@ impl Question<'_> {
         if is_refresh_token && (self.token.text("azp") != Some(client_id) || self.is_spent()) {
             return Ok(None);
         }
+        // Asked by itself: an access token's `scope` need not show it.
+        let may_be_offline = || {
+            GrantedScopes::of(&self.asked.realm, &self.live.client, Some("offline_access"))
+                .permitted(&self.asked.realm, &self.live.user)
+                .is_offline()
+        };
         let scope = self.token.text("scope").unwrap_or_default();
         let scopes = GrantedScopes::of(&self.asked.realm, &self.live.client, Some(scope));
         let scopes = scopes.permitted(&self.asked.realm, &self.live.user);
+        if self.token.is_offline() && !self.token.is_guest() && !may_be_offline() {
+            return Ok(None);
+        }
         let realm = &self.asked.realm;
         let subject =
             Subject::gather(self.oidc.sources(), realm, &self.live.client, &self.live.user, scopes).await?;

@@ -84,6 +84,9 @@ async fn permit(
     if *realm != request.asked.realm.realm.id {
         return Err(GrantError::CodeNotValid);
     }
+    if !request.client.client.standard_flow_enabled {
+        return Err(GrantError::StandardFlowOff);
+    }
     match (notes.get(notes::KEY), request.key) {
         (Some(_), None) => return Err(GrantError::CodeWithoutProof),
         (Some(bound), Some(proven)) if bound != proven => return Err(GrantError::CodeOfOtherKey),
