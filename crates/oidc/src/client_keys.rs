@@ -1,8 +1,8 @@
 //! Keys that clients sign with: those that they publish, by value or at an address of their own (`jwks_uri`), and their
 //! secret.
 //!
-//! For addresses there is a droppable cache in front of the guard for outgoing requests: a key that a client replaced is known after
-//! a minute, and a flood of assertions does not become a flood of fetches.
+//! For addresses there is a droppable cache in front of the guard for outgoing requests: a key that a client replaced is gone after
+//! a minute, a new one known after ten seconds, and a flood of assertions does not become a flood of fetches.
 
 use std::time::{Duration, Instant};
 
@@ -18,13 +18,15 @@ use crate::Oidc;
 pub(crate) const SYMMETRIC: [Algorithm; 3] = [Algorithm::HS256, Algorithm::HS384, Algorithm::HS512];
 
 const KEEP: Duration = Duration::from_mins(1);
+/// How soon a set that lacks the key which is asked for is fetched again.
+const AGAIN: Duration = Duration::from_secs(10);
 const MAX_CLIENTS: usize = 1_000;
 
 /// The public keys of a client: its JWK Set, by address or by value, or its certificate. Nothing where there are none
-/// that can be read.
-pub(crate) async fn published(oidc: &Oidc, client: &Client) -> Option<Vec<VerifyingKey>> {
+/// that can be read. `kid` names the one that is needed.
+pub(crate) async fn published(oidc: &Oidc, client: &Client, kid: Option<&str>) -> Option<Vec<VerifyingKey>> {
     if client.is_attribute("use.jwks.url") {
-        return oidc.client_keys.fetch(&oidc.core.outbound, client.attribute("jwks.url")?).await;
+        return oidc.client_keys.fetch(&oidc.core.outbound, client.attribute("jwks.url")?, kid).await;
     }
     if client.is_attribute("use.jwks.string") {
         return jose::parse_jwks(client.attribute("jwks.string")?).ok();
@@ -58,11 +60,15 @@ impl Default for ClientKeys {
 }
 
 impl ClientKeys {
-    /// The keys at an address; nothing when there is no readable set there. Failures are remembered as long
-    /// as keys are.
-    pub(crate) async fn fetch(&self, outbound: &Outbound, url: &str) -> Option<Vec<VerifyingKey>> {
+    /// The keys at an address; nothing when there is no readable set there.
+    pub(crate) async fn fetch(
+        &self,
+        outbound: &Outbound,
+        url: &str,
+        kid: Option<&str>,
+    ) -> Option<Vec<VerifyingKey>> {
         if let Some((at, keys)) = self.0.get(url)
-            && at.elapsed() < KEEP
+            && at.elapsed() < lifespan(keys.as_deref().unwrap_or_default(), kid)
         {
             return keys;
         }
@@ -75,5 +81,24 @@ impl ClientKeys {
         };
         self.0.insert(url.to_owned(), (Instant::now(), keys.clone()));
         keys
+    }
+}
+
+/// How long fetched keys are believed by who needs that one.
+fn lifespan(keys: &[VerifyingKey], kid: Option<&str>) -> Duration {
+    if keys.iter().any(|key| kid.is_none() || key.kid() == kid) { KEEP } else { AGAIN }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_set_without_the_needed_key_is_fetched_sooner() {
+        let set = r#"{"keys":[{"kty":"OKP","crv":"Ed25519","use":"sig","kid":"old","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#;
+        let keys = jose::parse_jwks(set).expect("the key of RFC 8037");
+
+        assert_eq!([Some("old"), None, Some("new")].map(|kid| lifespan(&keys, kid)), [KEEP, KEEP, AGAIN]);
+        assert_eq!(lifespan(&[], None), AGAIN);
     }
 }

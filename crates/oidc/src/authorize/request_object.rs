@@ -186,7 +186,7 @@ async fn read(oidc: &Oidc, client: &Client, object: &str) -> Result<Map<String, 
     let keys = if SYMMETRIC.contains(&algorithm) {
         client_keys::by_secret(client)
     } else {
-        client_keys::published(oidc, client).await.unwrap_or_default()
+        client_keys::published(oidc, client, unverified.header.kid()).await.unwrap_or_default()
     };
     let verified = jose::verify(&keys, &[algorithm], object).map_err(|_| RequestObjectError::Signature)?;
     Ok(verified.claims)
