@@ -82,3 +82,30 @@ async fn a_client_changes_itself_and_nobody_else() -> Result<()> {
     assert_eq!(ask(&realm, (Method::DELETE, "default/mine"), fresh, &Value::Null).await?.status, 204);
     Ok(())
 }
+
+/// Registers `mine`; its path in the admin API, and its own token.
+async fn mine(realm: &Realm<'_>) -> Result<(String, String)> {
+    let token = initial(realm.keyraft(), realm, 1).await?;
+    let made = ask(realm, (Method::POST, "default"), &token, &json!({ "clientId": "mine" })).await?;
+    Ok((format!("/clients/{}", made.text("id")?), made.text("registrationAccessToken")?.to_owned()))
+}
+
+#[tokio::test]
+async fn the_token_of_a_disabled_client_does_nothing() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("registering", json!({})).await?;
+    let (path, own) = mine(&realm).await?;
+    keyraft.admin(Method::PUT, &realm.path(&path), Some(json!({ "enabled": false }))).await?;
+
+    let wishes = json!({ "clientId": "mine", "enabled": true });
+    for call in [
+        (Method::PUT, "default/mine"),
+        (Method::GET, "default/mine"),
+        (Method::GET, "install/mine"),
+        (Method::DELETE, "default/mine"),
+    ] {
+        let refused = ask(&realm, call.clone(), &own, &wishes).await?;
+        assert_eq!(refused.refusal(), (401, "invalid_token"), "{call:?}");
+    }
+    Ok(())
+}

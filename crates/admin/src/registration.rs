@@ -121,6 +121,9 @@ async fn install(oidc: &Oidc, asked: &Asked, method: &Method, id: Option<&str>) 
     let proven = match (&client, &caller) {
         (_, Caller::Person(_)) if !caller.may_view() => return Err(caller::forbidden()),
         (None, _) => return Err(caller::unauthorized(Step::View)),
+        (Some(client), Caller::Own { .. }) if !client.client.enabled => {
+            return Err(caller::unauthorized(Step::View));
+        }
         (Some(client), Caller::Own { id, .. }) => {
             client.client.registration_access_token.as_deref() == Some(id) || !client.client.is_confidential()
         }

@@ -128,6 +128,8 @@ impl Caller {
                 Err(invalid_token("Not initial access token allowed"))
             }
             Self::Own { id, .. } => {
+                // A client that was shut out would otherwise let itself in again, or read its new secret.
+                let client = client.filter(|client| client.client.enabled);
                 let kept = client.and_then(|client| client.client.registration_access_token.as_deref());
                 if kept == Some(id) { Ok(()) } else { Err(unauthorized(step)) }
             }
