@@ -109,3 +109,28 @@ async fn the_token_of_a_disabled_client_does_nothing() -> Result<()> {
     }
     Ok(())
 }
+
+/// A mapper of a kind that only administrators may add.
+fn tenant(value: &str) -> Value {
+    json!({
+        "name": "tenant", "protocol": "openid-connect", "protocolMapper": "oidc-hardcoded-claim-mapper",
+        "config": { "claim.name": "tenant", "claim.value": value },
+    })
+}
+
+#[tokio::test]
+async fn an_administrators_mapper_may_stay_but_not_change() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("registering", json!({})).await?;
+    let (path, own) = mine(&realm).await?;
+    let id = realm.create(&format!("{path}/protocol-mappers/models"), tenant("mine")).await?;
+
+    for (id, value, status) in [(None, "theirs", 403), (Some(&id), "theirs", 403), (Some(&id), "mine", 200)] {
+        let mut mapper = tenant(value);
+        mapper["id"] = json!(id);
+        let wishes = json!({ "clientId": "mine", "protocolMappers": [mapper] });
+        let answer = ask(&realm, (Method::PUT, "default/mine"), &own, &wishes).await?;
+        assert_eq!(answer.status, status, "{wishes}: {}", answer.body);
+    }
+    Ok(())
+}

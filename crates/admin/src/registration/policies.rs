@@ -167,19 +167,26 @@ fn scopes(realm: &RealmView, policy: &Component, client: &Rest, current: Option<
     if wanted.all(is_allowed) { Ok(()) } else { Err("Not permitted to use specified clientScope".to_owned()) }
 }
 
-/// Only kinds of mappers that are listed; what the client has already may stay.
+/// Only kinds of mappers that are listed; what the client has already may stay as it is.
 fn mappers(policy: &Component, client: &Rest, current: Option<&Client>) -> Verdict {
     let allowed = list(policy, "allowed-protocol-mapper-types");
-    let is_kept = |kind: &str| {
-        current.is_some_and(|current| current.protocol_mappers.iter().any(|it| it.protocol_mapper == kind))
-    };
     let mappers = client.get("protocolMappers").and_then(Value::as_array).into_iter().flatten();
-    let mut kinds = mappers.map(|mapper| mapper["protocolMapper"].as_str().unwrap_or_default());
-    if kinds.all(|kind| allowed.iter().any(|allowed| allowed == kind) || is_kept(kind)) {
-        Ok(())
-    } else {
-        Err("ProtocolMapper type not allowed".to_owned())
-    }
+    mappers
+        .filter(|mapper| !allowed.iter().any(|kind| mapper["protocolMapper"] == *kind))
+        .try_for_each(|mapper| unchanged(mapper, current))
+}
+
+/// An administrator who added a mapper allowed what that one says, not whatever its kind can say.
+fn unchanged(mapper: &Value, current: Option<&Client>) -> Verdict {
+    let forbidden = || "ProtocolMapper type not allowed".to_owned();
+    let current = current.ok_or_else(forbidden)?;
+    let name = mapper["name"].as_str().unwrap_or("null");
+    let id = mapper["id"].as_str().ok_or_else(|| format!("Missing id for mapper named '{name}'"))?;
+    let kept = current.protocol_mappers.iter().find(|kept| kept.id == id);
+    let kept = kept.ok_or_else(|| format!("No existing mapper model found for id '{id}'"))?;
+    let says_the_same =
+        mapper.get("config").map_or(kept.config.is_empty(), |config| *config == json!(kept.config));
+    if says_the_same && mapper["protocolMapper"] == kept.protocol_mapper { Ok(()) } else { Err(forbidden()) }
 }
 
 /// The request comes from a trusted host, and the client's addresses lead to trusted ones.
