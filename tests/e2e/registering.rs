@@ -134,3 +134,16 @@ async fn an_administrators_mapper_may_stay_but_not_change() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn no_client_registers_in_clear_where_the_realm_wants_https() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("registering", json!({})).await?;
+    let token = initial(&keyraft, &realm, 1).await?;
+    realm.change(json!({ "sslRequired": "all" })).await?;
+
+    for call in [(Method::POST, "default"), (Method::GET, "install/account")] {
+        assert_eq!(ask(&realm, call, &token, &json!({})).await?.refusal(), (403, "invalid_request"));
+    }
+    Ok(())
+}

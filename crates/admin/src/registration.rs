@@ -76,6 +76,9 @@ async fn route(
     request: Request,
     foreign: Option<&HeaderValue>,
 ) -> Result<Reply, Error> {
+    if !asked.is_secure_enough() {
+        return Err(Error::Described(StatusCode::FORBIDDEN, "invalid_request", "HTTPS required".to_owned()));
+    }
     let path = crate::dispatch::segments(request.uri().path()).ok_or_else(Error::no_path)?;
     let (provider, id) = (path.get(3).map(String::as_str), path.get(4).map(String::as_str));
     let method = request.method().clone();
