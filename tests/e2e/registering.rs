@@ -147,3 +147,26 @@ async fn no_client_registers_in_clear_where_the_realm_wants_https() -> Result<()
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_new_description_turns_switches_off_and_keeps_the_subjects() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("registering", json!({})).await?;
+    let token = initial(&keyraft, &realm, 1).await?;
+    let switch = "require_pushed_authorization_requests";
+    let mut wishes = json!({ "redirect_uris": [REDIRECT], "subject_type": "pairwise", switch: true });
+    let made = ask(&realm, (Method::POST, "openid-connect"), &token, &wishes).await?;
+    let (id, own) = (made.text("client_id")?, made.text("registration_access_token")?);
+    let found = keyraft.read(&realm.path(&format!("/clients?clientId={id}"))).await?;
+    let mappers = format!("/clients/{}/protocol-mappers/models", found[0]["id"].as_str().unwrap_or_default());
+    realm.create(&mappers, tenant("mine")).await?;
+    let before = keyraft.read(&realm.path(&mappers)).await?;
+
+    wishes["client_id"] = json!(id);
+    wishes[switch] = json!(false);
+    let changed = ask(&realm, (Method::PUT, &format!("openid-connect/{id}")), own, &wishes).await?;
+
+    assert_eq!(keyraft.read(&realm.path(&mappers)).await?, before);
+    assert_eq!(changed.body[switch], false, "{}", changed.body);
+    Ok(())
+}

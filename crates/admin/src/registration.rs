@@ -17,7 +17,7 @@ use axum::{
 };
 use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_core::{ClientView, Error as CoreError, authority::Authority, initial_access::Introduced};
-use keyraft_model::{Client, Event, Rest};
+use keyraft_model::{Client, Event, ProtocolMapper, Rest};
 use keyraft_oidc::{Oidc, asked::Asked, bearer, client_auth};
 use serde_json::{Value, json};
 
@@ -210,7 +210,7 @@ impl Desk {
         if id.is_none() {
             given.client.insert("clientId".to_owned(), json!(keyraft_crypto::random::uuid()));
         }
-        given.prepare();
+        given.prepare(&[]);
         let initial = match &caller {
             Caller::Initial { id, .. } => {
                 if !oidc.core.take_initial_access(realm, id).await? {
@@ -260,7 +260,7 @@ impl Desk {
         }
         let (oidc, realm) = (&self.oidc, &self.asked.realm);
         policies::check(oidc, &self.asked, introduced, &mut given.client, Some(&client.client)).await?;
-        given.prepare();
+        given.prepare(&client.client.protocol_mappers);
         let by = caller.authority();
         oidc.core.update_client(realm, &client, &given.client, &by).await.map_err(invalid)?;
         if self.words == Words::OpenIdConnect {
@@ -369,21 +369,15 @@ struct Given {
 
 impl Given {
     /// Leaves out what is the server's to set, and gives a client whose subjects are its own the mapper for that.
-    fn prepare(&mut self) {
+    /// `mappers` are those that it has.
+    fn prepare(&mut self, mappers: &[ProtocolMapper]) {
         for name in ["id", "registrationAccessToken", "access", "defaultRoles"] {
             self.client.shift_remove(name);
         }
-        if self.subject_type.as_deref() == Some("pairwise") {
-            let config =
-                self.sector.as_ref().map_or_else(|| json!({}), |uri| json!({"sectorIdentifierUri": uri}));
-            let mapper = json!({
-                "name": "pairwise subject identifier", "protocol": "openid-connect",
-                "protocolMapper": "oidc-sha256-pairwise-sub-mapper", "config": config,
-            });
-            let mappers = self.client.entry("protocolMappers").or_insert_with(|| json!([]));
-            if let Value::Array(mappers) = mappers {
-                mappers.push(mapper);
-            }
+        if self.subject_type.as_deref() == Some("pairwise")
+            && let Some(mappers) = described::pairwise_mappers(mappers, self.sector.as_deref())
+        {
+            self.client.insert("protocolMappers".to_owned(), json!(mappers));
         }
     }
 }

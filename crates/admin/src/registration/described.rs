@@ -1,8 +1,8 @@
 //! A client in the words of OpenID Connect Dynamic Client Registration 1.0 section 2, and RFC 7591 section 2.
 
 use http::StatusCode;
-use keyraft_core::RealmView;
-use keyraft_model::{Client, Rest};
+use keyraft_core::{RealmView, mappers::pairwise};
+use keyraft_model::{Client, ProtocolMapper, Rest};
 use serde_json::{Value, json};
 
 use crate::{
@@ -100,12 +100,35 @@ pub(super) fn complete(given: &Rest, client: &mut Rest) {
         }
         for (member, attribute) in SWITCHES {
             let is_on = given.get(member).and_then(Value::as_bool);
-            put(attribute, is_on.filter(|is_on| *is_on).map(|is_on| is_on.to_string()));
+            put(attribute, is_on.map(|is_on| is_on.to_string()));
         }
     }
 }
 
-/// Members that switch something on.
+/// The mappers of a client whose subjects are pairwise in that sector; nothing where they are so already.
+///
+/// A mapper that is there keeps its salt: with another, everybody would be a stranger to the application.
+pub(super) fn pairwise_mappers(
+    current: &[ProtocolMapper],
+    sector: Option<&str>,
+) -> Option<Vec<ProtocolMapper>> {
+    let mut mappers = current.to_vec();
+    if !mappers.iter().any(|mapper| mapper.protocol_mapper == pairwise::KIND) {
+        mappers.push(ProtocolMapper {
+            name: "pairwise subject identifier".to_owned(),
+            protocol: "openid-connect".to_owned(),
+            protocol_mapper: pairwise::KIND.to_owned(),
+            ..ProtocolMapper::default()
+        });
+    }
+    for mapper in mappers.iter_mut().filter(|mapper| mapper.protocol_mapper == pairwise::KIND) {
+        mapper.config.retain(|name, _| name != pairwise::SECTOR);
+        mapper.config.extend(sector.map(|uri| (pairwise::SECTOR.to_owned(), uri.to_owned())));
+    }
+    (mappers != current).then_some(mappers)
+}
+
+/// Members that switch something on or off.
 const SWITCHES: [(&str, &str); 3] = [
     ("tls_client_certificate_bound_access_tokens", "tls.client.certificate.bound.access.tokens"),
     ("dpop_bound_access_tokens", "dpop.bound.access.tokens"),
