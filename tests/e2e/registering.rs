@@ -170,3 +170,25 @@ async fn a_new_description_turns_switches_off_and_keeps_the_subjects() -> Result
     assert_eq!(changed.body[switch], false, "{}", changed.body);
     Ok(())
 }
+
+#[tokio::test]
+async fn the_origins_of_trusted_redirect_uris_are_trusted() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("registering", json!({})).await?;
+    let policy = json!({
+        "name": "hosts", "providerId": "trusted-hosts", "subType": "authenticated",
+        "providerType": "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy",
+        "config": {
+            "trusted-hosts": ["127.0.0.1"], "client-uris-must-match": ["true"],
+            "host-sending-registration-request-must-match": ["false"],
+        },
+    });
+    realm.create("/components", policy).await?;
+    let token = initial(&keyraft, &realm, 2).await?;
+
+    for (uri, status) in [("http://192.0.2.1/", 403), (REDIRECT, 201)] {
+        let wishes = json!({ "redirectUris": [uri], "webOrigins": ["+"] });
+        assert_eq!(ask(&realm, (Method::POST, "default"), &token, &wishes).await?.status, status);
+    }
+    Ok(())
+}

@@ -203,7 +203,9 @@ async fn trusted_hosts(policy: &Component, from: IpAddr, client: &Rest) -> Verdi
         Some(Value::Array(many)) => many.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
         _ => Vec::new(),
     };
-    let addresses = ["rootUrl", "baseUrl", "adminUrl", "redirectUris", "webOrigins"].map(texts).concat();
+    let mut addresses = ["rootUrl", "baseUrl", "adminUrl", "redirectUris"].map(texts).concat();
+    // `+` stands for the origins of the redirect URIs, which are judged themselves.
+    addresses.extend(texts("webOrigins").into_iter().filter(|origin| origin != "+"));
     let stray = addresses.iter().find(|address| {
         let host = url::Url::parse(address).ok().and_then(|url| url.host_str().map(str::to_owned));
         match host {
