@@ -5,12 +5,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::Result;
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use keyraft_harness::Realm;
+use keyraft_harness::{Agent, Realm};
 use serde_json::{Value, json};
 
 use crate::forge::{Forge, opened};
 use crate::keyraft;
-use crate::shop::{Reply, SECRET, Shop, reply};
+use crate::shop::{REDIRECT, Reply, SECRET, Shop, parameter, reply};
+
+const PUSH: &str = "ext/par/request";
+const WISHES: [(&str, &str); 2] = [("response_type", "code"), ("redirect_uri", REDIRECT)];
 
 /// Whoever holds the key.
 struct Holder<'a> {
@@ -40,6 +43,13 @@ impl<'a> Holder<'a> {
     /// Asks for tokens with a proof.
     async fn token(&self, client: &str, proof: &str, form: &[(&str, &str)]) -> Result<Reply> {
         let request = self.realm.keyraft().http().post(self.realm.endpoint("token")).header("DPoP", proof);
+        reply(request.basic_auth(client, Some(SECRET)).form(form)).await
+    }
+
+    /// Asks an endpoint with a fresh proof.
+    async fn post(&self, client: &str, endpoint: &str, form: &[(&str, &str)]) -> Result<Reply> {
+        let request = self.realm.keyraft().http().post(self.realm.endpoint(endpoint));
+        let request = request.header("DPoP", self.proof("POST", endpoint, &json!({}))?);
         reply(request.basic_auth(client, Some(SECRET)).form(form)).await
     }
 
@@ -126,5 +136,39 @@ async fn a_public_client_refreshes_with_the_key_that_it_began_with() -> Result<(
 
     assert_eq!(stolen.refusal(), (400, "invalid_grant"), "{}", stolen.body);
     assert_eq!((own.status, own.text("token_type")?), (200, "DPoP"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_proof_beside_a_pushed_request_binds_its_code() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("possession", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let (owner, thief) = (Holder::new(&realm)?, Holder::new(&realm)?);
+
+    for (holder, status) in [(&thief, 400), (&owner, 200)] {
+        let pushed = owner.post("shop", PUSH, &WISHES).await?;
+        let url = shop.authorize(&[("request_uri", pushed.text("request_uri")?)])?;
+        let code = parameter(&Agent::new(&keyraft).sign_in(&url, &alice).await?, "code")?;
+        let form = [("grant_type", "authorization_code"), ("code", &code), ("redirect_uri", REDIRECT)];
+        assert_eq!(holder.post("shop", "token", &form).await?.status, status);
+    }
+    let two_keys = owner.post("shop", PUSH, &[WISHES[0], WISHES[1], ("dpop_jkt", "other")]).await?;
+    assert_eq!(two_keys.refusal(), (400, "invalid_request"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn scripts_push_requests_from_their_clients_origins_alone() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("possession", json!({})).await?;
+    Shop::open_with(&realm, "shop", json!({ "webOrigins": ["http://shop.test"] })).await?;
+
+    for (origin, expected) in [("http://shop.test", (201, true)), ("http://other.test", (403, false))] {
+        let request = keyraft.http().post(realm.endpoint(PUSH)).header("Origin", origin);
+        let answer = request.basic_auth("shop", Some(SECRET)).form(&WISHES).send().await?;
+        let is_readable = answer.headers().contains_key("access-control-allow-origin");
+        assert_eq!((answer.status().as_u16(), is_readable), expected);
+    }
     Ok(())
 }

@@ -4,9 +4,11 @@
 //! The request passes the same gates as one that a browser brings. Its name is good for a minute, for that client, and
 //! once: the browser is led on to an address that it may ask again.
 
+use std::sync::Arc;
+
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use http::StatusCode;
+use http::{Method, StatusCode};
 use keyraft_core::ClientView;
 use keyraft_crypto::{encoding, random};
 use keyraft_model::DurationMs;
@@ -19,6 +21,8 @@ use crate::asked::Asked;
 use crate::authorize::gates::{self, AuthorizeError};
 use crate::authorize::request_object::{self, RequestObjectError};
 use crate::client_auth::{self, ClientAuthError};
+use crate::cors::Cors;
+use crate::dpop::{self, ProofError};
 use crate::refusal::{Refusal, json};
 
 /// How the name of a pushed request begins.
@@ -46,6 +50,10 @@ enum PushError {
     #[error("The request is longer than {MAX_REQUEST} bytes")]
     TooLong,
     #[error(transparent)]
+    Proof(#[from] ProofError),
+    #[error("DPoP Proof public key thumbprint does not match dpop_jkt.")]
+    OtherKey,
+    #[error(transparent)]
     Request(#[from] AuthorizeError),
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
@@ -59,6 +67,7 @@ impl PushError {
             Self::RealmDisabled => Refusal::realm_disabled(),
             Self::Client(ClientAuthError::Failure(error))
             | Self::Request(AuthorizeError::Failure(error))
+            | Self::Proof(ProofError::Failure(error))
             | Self::Failure(error) => Refusal::failure(error),
             Self::Client(_) => {
                 Refusal::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidRequest, self.to_string())
@@ -82,7 +91,12 @@ impl PushError {
                 };
                 Refusal::bad_request(code, error.to_string())
             }
-            Self::Duplicated | Self::Nested | Self::TooLong | Self::Request(_) => invalid(self.to_string()),
+            Self::Duplicated
+            | Self::Nested
+            | Self::TooLong
+            | Self::Proof(_)
+            | Self::OtherKey
+            | Self::Request(_) => invalid(self.to_string()),
         }
     }
 }
@@ -97,24 +111,35 @@ struct Pushed {
 /// Keeps a request.
 pub(crate) async fn push(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
     let params = Params::new(form.into_pairs());
-    let pushed = keep(&oidc, &asked, &params).await;
+    let cors = Cors::new(&asked);
+    let client = match let_in(&oidc, &asked, &params).await {
+        Ok(client) => client,
+        Err(error) => return cors.open(error.refusal().into_response()),
+    };
+    if let Err(foreign) = cors.check(&asked, &client) {
+        return foreign.into_response();
+    }
+    let pushed = keep(&oidc, &asked, &client, &params).await;
     let body = pushed.and_then(|pushed| {
         serde_json::to_vec(&pushed).map_err(|error| keyraft_core::Error::Internal(error.to_string()).into())
     });
-    match body {
+    cors.open(match body {
         Ok(body) => json(StatusCode::CREATED, body),
         Err(error) => error.refusal().into_response(),
-    }
+    })
 }
 
-async fn keep(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Pushed, PushError> {
+async fn let_in(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Arc<ClientView>, PushError> {
     if !asked.is_secure_enough() {
         return Err(PushError::Plain);
     }
     if !asked.realm.realm.enabled {
         return Err(PushError::RealmDisabled);
     }
-    let client = client_auth::authenticate(oidc, asked, params).await.map_err(PushError::Client)?;
+    client_auth::authenticate(oidc, asked, params).await.map_err(PushError::Client)
+}
+
+async fn keep(oidc: &Oidc, asked: &Asked, client: &ClientView, params: &Params) -> Result<Pushed, PushError> {
     if params.has_duplicates() {
         return Err(PushError::Duplicated);
     }
@@ -123,7 +148,10 @@ async fn keep(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Pushed, Pus
     }
     let unpacked = request_object::unpack_pushed(oidc, &client.client, params).await;
     let unpacked = unpacked.map_err(AuthorizeError::RequestObject)?;
-    let wishes = wishes(unpacked.as_ref().unwrap_or(params), &client);
+    let mut wishes = wishes(unpacked.as_ref().unwrap_or(params), client);
+    if let Some(key) = dpop::proof(oidc, asked, &Method::POST, "ext/par/request", None).await? {
+        bind(&mut wishes, key)?;
+    }
     let value =
         serde_json::to_vec(&wishes).map_err(|error| keyraft_core::Error::Internal(error.to_string()))?;
     if value.len() > MAX_REQUEST {
@@ -131,7 +159,7 @@ async fn keep(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Pushed, Pus
     }
     let request = AuthorizationRequest::read(&Params::new(wishes)).map_err(AuthorizeError::Unreadable)?;
     gates::check_client(&client.client)?;
-    gates::pass(asked, &client, &AuthorizationRequest { pushed: true, ..request })?;
+    gates::pass(asked, client, &AuthorizationRequest { pushed: true, ..request })?;
 
     let lifespan = asked.realm.realm.attributes.get(LIFESPAN.0).and_then(|text| text.parse().ok());
     let lifespan = lifespan.filter(|secs| *secs > 0).unwrap_or(LIFESPAN.1);
@@ -140,6 +168,16 @@ async fn keep(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Pushed, Pus
     let handle = handle(&name).ok_or_else(|| keyraft_core::Error::Internal(format!("{name} is no UUID")))?;
     oidc.core.sessions.push_request(realm, &client.client.id, handle, value, until).await?;
     Ok(Pushed { request_uri: format!("{PREFIX}{name}"), expires_in: lifespan })
+}
+
+/// A proof binds the code to its key, so that whoever steals the code cannot redeem it (RFC 9449 section 10.1).
+fn bind(wishes: &mut Vec<(String, String)>, key: String) -> Result<(), PushError> {
+    match wishes.iter().find(|(name, _)| name == "dpop_jkt") {
+        Some((_, named)) if *named != key => return Err(PushError::OtherKey),
+        Some(_) => {}
+        None => wishes.push(("dpop_jkt".to_owned(), key)),
+    }
+    Ok(())
 }
 
 /// What the cluster keeps a request under whose name is a UUID, as Keycloak's are.
