@@ -172,3 +172,20 @@ async fn scripts_push_requests_from_their_clients_origins_alone() -> Result<()> 
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_client_of_bound_tokens_gets_none_through_the_browser() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("possession", json!({})).await?;
+    let settings =
+        json!({ "implicitFlowEnabled": true, "attributes": { "dpop.bound.access.tokens": "true" } });
+    let shop = Shop::open_with(&realm, "shop", settings).await?;
+
+    for kind in ["token", "code token", "id_token token"] {
+        let wishes = [("response_type", kind), ("nonce", "n"), ("redirect_uri", REDIRECT)];
+        let back = Agent::new(&keyraft).open(&shop.authorize(&wishes)?).await?.url;
+        assert!(back.as_str().contains("error=unauthorized_client"), "{back}");
+        assert_eq!(shop.post(PUSH, &wishes).await?.refusal(), (401, "unauthorized_client"));
+    }
+    Ok(())
+}

@@ -78,6 +78,9 @@ impl PushError {
             Self::Request(AuthorizeError::Told(_, ErrorCode::UnsupportedResponseType, None)) => {
                 invalid("Unsupported response type".to_owned())
             }
+            Self::Request(AuthorizeError::Told(_, code @ ErrorCode::UnauthorizedClient, Some(text))) => {
+                Refusal::new(StatusCode::UNAUTHORIZED, *code, text.to_string())
+            }
             Self::Request(
                 AuthorizeError::Told(_, _, Some(text)) | AuthorizeError::Unprotected(_, Some(text)),
             ) => invalid(text.to_string()),

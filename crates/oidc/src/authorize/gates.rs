@@ -26,6 +26,8 @@ const STANDARD_FLOW_OFF: &str = "Client is not allowed to initiate browser login
      response_type. Standard flow is disabled for the client.";
 const IMPLICIT_FLOW_OFF: &str = "Client is not allowed to initiate browser login with given response_type. \
      Implicit flow is disabled for the client.";
+const BOUND_TOKENS_ONLY: &str =
+    "DPoP is not supported for implicit nor hybrid flows. Client requires DPoP bound access tokens.";
 
 /// The way back to the client, once it is proven.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -281,11 +283,14 @@ fn response_type(
 }
 
 /// What the client hears if it asks for a flow that is switched off for it.
-pub(super) const fn flow_that_is_off(client: &Client, kind: ResponseType) -> Option<&'static str> {
+pub(super) fn flow_that_is_off(client: &Client, kind: ResponseType) -> Option<&'static str> {
     if (kind.code || kind.none) && !client.standard_flow_enabled {
         Some(STANDARD_FLOW_OFF)
     } else if kind.is_front_channel() && !client.implicit_flow_enabled {
         Some(IMPLICIT_FLOW_OFF)
+    } else if kind.is_front_channel() && client.is_attribute("dpop.bound.access.tokens") {
+        // No proof comes through the browser: the token would serve whoever finds it.
+        Some(BOUND_TOKENS_ONLY)
     } else {
         None
     }
