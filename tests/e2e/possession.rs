@@ -189,3 +189,24 @@ async fn a_client_of_bound_tokens_gets_none_through_the_browser() -> Result<()> 
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_bound_refresh_token_signs_out_with_its_key_alone() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("possession", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    let settings = json!({ "publicClient": true, "serviceAccountsEnabled": false });
+    let app = Shop::open_with(&realm, "app", settings).await?;
+    let (owner, thief) = (Holder::new(&realm)?, Holder::new(&realm)?);
+    let login = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
+    let tokens = owner.post("app", "token", &login).await?;
+    let form = [("refresh_token", tokens.text("refresh_token")?)];
+    let refresh = [("grant_type", "refresh_token"), form[0]];
+
+    assert_eq!(app.post("logout", &form).await?.refusal(), (400, "invalid_grant"));
+    assert_eq!(thief.post("app", "logout", &form).await?.refusal(), (400, "invalid_grant"));
+    assert_eq!(owner.post("app", "token", &refresh).await?.status, 200);
+    assert_eq!(owner.post("app", "logout", &form).await?.status, 204);
+    assert_eq!(owner.post("app", "token", &refresh).await?.status, 400);
+    Ok(())
+}

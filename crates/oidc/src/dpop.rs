@@ -76,6 +76,9 @@ pub(crate) enum ProofError {
     /// The token is another key's.
     #[error("DPoP proof and token binding verification failed")]
     OtherKey,
+    /// The token in the request's form is another key's.
+    #[error("DPoP confirmation doesn't match DPoP proof")]
+    Unconfirmed,
     /// Something behind us failed.
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
@@ -180,6 +183,19 @@ pub(crate) async fn check_holder(
 ) -> Result<(), ProofError> {
     let proven = proof(oidc, asked, method, endpoint, Some(presented)).await?.ok_or(ProofError::Missing)?;
     if token.key() == Some(&proven) { Ok(()) } else { Err(ProofError::OtherKey) }
+}
+
+/// Checks that a token in a request's form, if it is bound, is so to the key that the request proved.
+///
+/// # Errors
+///
+/// [`ProofError::Missing`], [`ProofError::Unconfirmed`].
+pub(crate) fn confirm(token: &Token, proven: Option<&str>) -> Result<(), ProofError> {
+    match (token.key(), proven) {
+        (Some(_), None) => Err(ProofError::Missing),
+        (Some(bound), Some(proven)) if bound != proven => Err(ProofError::Unconfirmed),
+        _ => Ok(()),
+    }
 }
 
 #[cfg(test)]

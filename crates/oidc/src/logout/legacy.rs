@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use axum::response::{IntoResponse, Response};
-use http::StatusCode;
+use http::{Method, StatusCode};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::ClientView;
 use keyraft_model::Client;
@@ -18,6 +18,7 @@ use crate::asked::Asked;
 use crate::backchannel;
 use crate::client_auth::{self, ClientAuthError};
 use crate::cors::{Cors, ForeignOrigin};
+use crate::dpop::{self, ProofError};
 use crate::refusal::Refusal;
 use crate::tokens::verify::Kind;
 use crate::told::{Refused, client_auth_method, details, event};
@@ -37,6 +38,8 @@ enum LegacyError {
     Invalid,
     #[error("Invalid refresh token. Token client and authorized client don't match")]
     OtherClient,
+    #[error(transparent)]
+    Proof(#[from] ProofError),
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
 }
@@ -48,10 +51,10 @@ impl LegacyError {
             Self::Client(error) => error.refusal(),
             Self::BearerOnly => Refusal::bad_request(ErrorCode::InvalidClient, self.to_string()),
             Self::NoToken => Refusal::bad_request(ErrorCode::InvalidRequest, self.to_string()),
-            Self::Invalid | Self::OtherClient => {
+            Self::Failure(error) | Self::Proof(ProofError::Failure(error)) => Refusal::failure(error),
+            Self::Invalid | Self::OtherClient | Self::Proof(_) => {
                 Refusal::bad_request(ErrorCode::InvalidGrant, self.to_string())
             }
-            Self::Failure(error) => Refusal::failure(error),
         }
     }
 
@@ -59,9 +62,11 @@ impl LegacyError {
     fn tell(&self, oidc: &Oidc, asked: &Asked, params: &Params, client: Option<&Client>) {
         let (word, reason) = match self {
             Self::Client(error) => (error.word(), None),
-            Self::Invalid | Self::OtherClient => ("invalid_token".to_owned(), Some(self.to_string())),
+            Self::Plain | Self::BearerOnly | Self::Failure(_) | Self::Proof(ProofError::Failure(_)) => return,
+            Self::Invalid | Self::OtherClient | Self::Proof(_) => {
+                ("invalid_token".to_owned(), Some(self.to_string()))
+            }
             Self::NoToken => ("invalid_request".to_owned(), Some(self.to_string())),
-            Self::Plain | Self::BearerOnly | Self::Failure(_) => return,
         };
         Refused { kind: "LOGOUT_ERROR", client, word, reason }.tell(oidc, asked, params);
     }
@@ -120,6 +125,11 @@ async fn end(
     let token = token.map_err(|_| LegacyError::Invalid)?;
     if token.text("azp") != Some(&client.client.client_id) {
         return Err(LegacyError::OtherClient);
+    }
+    // Who stole a bound token must not sign its owner out of every application.
+    if token.key().is_some() {
+        let proven = dpop::proof(oidc, asked, &Method::POST, "logout", None).await?;
+        dpop::confirm(&token, proven.as_deref())?;
     }
     let sid = token.text("sid").ok_or(LegacyError::Invalid)?;
     let kind = if token.is_offline() { SessionKind::Offline } else { SessionKind::Online };
