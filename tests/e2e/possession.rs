@@ -210,3 +210,17 @@ async fn a_bound_refresh_token_signs_out_with_its_key_alone() -> Result<()> {
     assert_eq!(owner.post("app", "token", &refresh).await?.status, 400);
     Ok(())
 }
+
+#[tokio::test]
+async fn the_time_of_a_proof_may_have_a_fraction() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("possession", json!({})).await?;
+    Shop::open(&realm, "shop").await?;
+    let holder = Holder::new(&realm)?;
+    let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs_f64();
+
+    let proof = holder.proof("POST", "token", &json!({ "iat": now }))?;
+
+    assert_eq!(holder.token("shop", &proof, &[("grant_type", "client_credentials")]).await?.status, 200);
+    Ok(())
+}
