@@ -224,3 +224,39 @@ async fn the_time_of_a_proof_may_have_a_fraction() -> Result<()> {
     assert_eq!(holder.token("shop", &proof, &[("grant_type", "client_credentials")]).await?.status, 200);
     Ok(())
 }
+
+#[tokio::test]
+async fn the_admin_api_serves_the_holder_of_a_bound_token() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("possession", json!({})).await?;
+    Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let found = keyraft.read(&realm.path("/clients?clientId=realm-management")).await?;
+    let id = found[0]["id"].as_str().unwrap_or_default();
+    let role = keyraft.read(&realm.path(&format!("/clients/{id}/roles/view-users"))).await?;
+    let hers = realm.path(&format!("/users/{}/role-mappings/clients/{id}", alice.id));
+    keyraft.admin(http::Method::POST, &hers, Some(json!([role]))).await?;
+    let (owner, thief) = (Holder::new(&realm)?, Holder::new(&realm)?);
+    let login = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
+    let tokens = owner.post("shop", "token", &login).await?;
+    let token = tokens.text("access_token")?;
+    let url = format!("{}/users", realm.issuer().replace("/realms/", "/admin/realms/"));
+    let hash = URL_SAFE_NO_PAD.encode(digest(&SHA256, token.as_bytes()));
+    let here = json!({ "htu": url, "ath": hash });
+    let good = owner.proof("GET", "", &here)?;
+
+    for (what, scheme, proof, status) in [
+        ("good", "DPoP", good.clone(), 200),
+        ("again", "DPoP", good, 401),
+        ("none", "DPoP", String::new(), 401),
+        ("as bearer", "Bearer", owner.proof("GET", "", &here)?, 401),
+        ("other key", "DPoP", thief.proof("GET", "", &here)?, 401),
+        ("other method", "DPoP", owner.proof("POST", "", &here)?, 401),
+        ("other address", "DPoP", owner.proof("GET", "userinfo", &json!({ "ath": hash }))?, 401),
+        ("for no token", "DPoP", owner.proof("GET", "", &json!({ "htu": url }))?, 401),
+    ] {
+        let request = keyraft.http().get(&url).header("Authorization", format!("{scheme} {token}"));
+        assert_eq!(reply(request.header("DPoP", proof)).await?.status, status, "{what}");
+    }
+    Ok(())
+}

@@ -10,7 +10,7 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
-use http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts};
+use http::{HeaderValue, Method, StatusCode, header, request::Parts};
 use keyraft_core::{
     RealmView,
     authority::{Asker, Authority, Right},
@@ -48,16 +48,16 @@ pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Respons
             .into_response();
     };
     let foreign = bearer::foreign_origin(&origin, &parts.headers).cloned();
-    let headers = parts.headers.clone();
-    let response = match let_in(&oidc, &origin, &headers).await {
+    let response = match let_in(&oidc, &origin, &parts).await {
         Err(error) => return error.into_response(),
         Ok(bearer) => answer(&oidc, origin, bearer, parts, body).await,
     };
     opened(response.unwrap_or_else(Error::into_response), foreign)
 }
 
-async fn let_in(oidc: &Oidc, origin: &RequestOrigin, headers: &HeaderMap) -> Result<Bearer, Error> {
-    bearer::bearer(oidc, origin, headers).await.map_err(|error| match error {
+async fn let_in(oidc: &Oidc, origin: &RequestOrigin, parts: &Parts) -> Result<Bearer, Error> {
+    let call = (&parts.method, parts.uri.path());
+    bearer::bearer_or_holder(oidc, origin, &parts.headers, call).await.map_err(|error| match error {
         BearerError::Unauthorized => Error::unauthorized(),
         BearerError::ForeignOrigin => Error::Plain(StatusCode::FORBIDDEN, "Invalid origin".to_owned()),
         BearerError::Failure(error) => error.into(),

@@ -5,15 +5,17 @@
 
 use std::sync::Arc;
 
-use http::{HeaderMap, HeaderValue, header};
+use http::{HeaderMap, HeaderValue, Method, header};
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{ClientView, Error, RealmView, UserRecord};
 use keyraft_crypto::jose;
 use keyraft_web::RequestOrigin;
 
 use crate::Oidc;
+use crate::asked::Asked;
+use crate::dpop::{self, ProofError};
 use crate::live::{self, Dead};
-use crate::tokens::verify::Kind;
+use crate::tokens::verify::{Kind, Token};
 use crate::tokens::web_origins;
 
 pub use crate::cors::preflight;
@@ -52,11 +54,52 @@ pub enum BearerError {
 /// # Errors
 /// See [`BearerError`].
 pub async fn bearer(oidc: &Oidc, origin: &RequestOrigin, headers: &HeaderMap) -> Result<Bearer, BearerError> {
-    let presented = token_in(headers).ok_or(BearerError::Unauthorized)?;
+    let presented = token_in(headers, "bearer").ok_or(BearerError::Unauthorized)?;
+    Ok(behind(oidc, origin, headers, Kind::Access, presented).await?.0)
+}
+
+/// As [`bearer`], and a bound token counts beside a proof for this method and path (RFC 9449 section 7.1).
+///
+/// # Errors
+/// See [`BearerError`].
+pub async fn bearer_or_holder(
+    oidc: &Oidc,
+    origin: &RequestOrigin,
+    headers: &HeaderMap,
+    (method, path): (&Method, &str),
+) -> Result<Bearer, BearerError> {
+    let Some(presented) = token_in(headers, "dpop") else { return bearer(oidc, origin, headers).await };
+    let (holder, token) = behind(oidc, origin, headers, Kind::BoundAccess, presented).await?;
+    let realm = &holder.realm.realm;
+    let asked = Asked {
+        realm: Arc::clone(&holder.realm),
+        origin: origin.clone(),
+        issuer: origin.issuer(realm),
+        headers: headers.clone(),
+        id: None,
+    };
+    let addresses = || {
+        let bases = [origin.admin(), &origin.base, origin.realm_base(realm)];
+        bases.into_iter().chain(origin.backchannel.as_deref()).map(|base| format!("{base}{path}")).collect()
+    };
+    match dpop::proof_at(oidc, &asked, method, addresses, Some(presented)).await {
+        Ok(Some(proven)) if token.key() == Some(&proven) => Ok(holder),
+        Err(ProofError::Failure(error)) => Err(error.into()),
+        Ok(_) | Err(_) => Err(BearerError::Unauthorized),
+    }
+}
+
+/// Who stands behind a token of that kind.
+async fn behind(
+    oidc: &Oidc,
+    origin: &RequestOrigin,
+    headers: &HeaderMap,
+    kind: Kind,
+    presented: &str,
+) -> Result<(Bearer, Arc<Token>), BearerError> {
     let realm = issuer_of(oidc, origin, presented).await?.ok_or(BearerError::Unauthorized)?;
     let view = oidc.core.sessions.view().await?;
-    let token =
-        oidc.signatures.verify(Kind::Access, &realm, &origin.issuer(&realm.realm), presented, view.now());
+    let token = oidc.signatures.verify(kind, &realm, &origin.issuer(&realm.realm), presented, view.now());
     let token = token.map_err(|_| BearerError::Unauthorized)?;
     let live = match live::check(oidc, &realm, &view, &token).await {
         Ok(live) => live,
@@ -72,7 +115,7 @@ pub async fn bearer(oidc: &Oidc, origin: &RequestOrigin, headers: &HeaderMap) ->
         }
     }
     let scopes = token.text("scope").unwrap_or_default().split(' ').map(str::to_owned).collect();
-    Ok(Bearer { realm, user: live.user, client: live.client, session: live.session, scopes })
+    Ok((Bearer { realm, user: live.user, client: live.client, session: live.session, scopes }, token))
 }
 
 /// The origin of a request that does not come from our own pages.
@@ -85,15 +128,15 @@ pub fn foreign_origin<'a>(own: &RequestOrigin, headers: &'a HeaderMap) -> Option
     (!is_own(&own.base) && !is_own(own.admin())).then_some(asked_from)
 }
 
-/// The token of the one `Authorization` header; two of them are nobody's.
-fn token_in(headers: &HeaderMap) -> Option<&str> {
+/// The token of the one `Authorization` header, if it is of the expected scheme; two of them are nobody's.
+fn token_in<'a>(headers: &'a HeaderMap, expected: &str) -> Option<&'a str> {
     let mut lines = headers.get_all(header::AUTHORIZATION).iter();
     let line = lines.next()?.to_str().ok()?;
     if lines.next().is_some() {
         return None;
     }
     let (scheme, token) = line.split_once(' ')?;
-    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+    scheme.eq_ignore_ascii_case(expected).then(|| token.trim())
 }
 
 /// The realm of this server that a token says it is from; nothing of the token is believed yet.

@@ -97,6 +97,27 @@ pub(crate) async fn proof(
     endpoint: &str,
     token: Option<&str>,
 ) -> Result<Option<String>, ProofError> {
+    let addresses = || {
+        let backchannel = asked.origin.backchannel_issuer(&asked.realm.realm);
+        [asked.issuer.as_str(), &backchannel]
+            .map(|issuer| format!("{issuer}/protocol/openid-connect/{endpoint}"))
+            .into()
+    };
+    proof_at(oidc, asked, method, addresses, token).await
+}
+
+/// As [`proof`], for any resource of this server; `addresses` are those that it goes by.
+///
+/// # Errors
+///
+/// See [`ProofError`].
+pub(crate) async fn proof_at(
+    oidc: &Oidc,
+    asked: &Asked,
+    method: &Method,
+    addresses: impl FnOnce() -> Vec<String>,
+    token: Option<&str>,
+) -> Result<Option<String>, ProofError> {
     let Some(proof) = asked.header(HEADER).map_err(|_| ProofError::Malformed)? else { return Ok(None) };
     if proof.is_empty() {
         return Err(ProofError::Missing);
@@ -109,14 +130,10 @@ pub(crate) async fn proof(
     else {
         return Err(ProofError::Incomplete);
     };
-    let backchannel = asked.origin.backchannel_issuer(&asked.realm.realm);
-    let is_here = [asked.issuer.as_str(), &backchannel]
-        .iter()
-        .any(|issuer| is_same(htu, &format!("{issuer}/protocol/openid-connect/{endpoint}")));
     if htm != method.as_str() {
         return Err(ProofError::Method);
     }
-    if !is_here {
+    if !addresses().iter().any(|own| is_same(htu, own)) {
         return Err(ProofError::Address);
     }
     if issued > now + SKEW_SECS || issued < now - LIFETIME_SECS - SKEW_SECS {
