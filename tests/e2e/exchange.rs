@@ -1,6 +1,7 @@
 //! Token exchange (RFC 8693): a service that was handed a token goes on with one of its own.
 
 use anyhow::Result;
+use keyraft_harness::Realm;
 use serde_json::{Value, json};
 
 use crate::{
@@ -8,8 +9,8 @@ use crate::{
     shop::{Reply, Shop, claims},
 };
 
-const GRANT: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
-const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
+pub(crate) const GRANT: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
+pub(crate) const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
 
 /// A mapper that puts a client into the audience.
 fn audience(client: &str) -> Value {
@@ -17,6 +18,16 @@ fn audience(client: &str) -> Value {
         "name": client, "protocol": "openid-connect", "protocolMapper": "oidc-audience-mapper",
         "config": { "included.client.audience": client, "access.token.claim": "true" },
     })
+}
+
+/// A client that may exchange, also for refresh tokens, and whose tokens are meant for `next`.
+pub(crate) async fn service<'a>(realm: &'a Realm<'a>, name: &str, next: &[&str]) -> Result<Shop<'a>> {
+    let attributes = json!({
+        "standard.token.exchange.enabled": "true",
+        "standard.token.exchange.enableRefreshRequestedTokenType": "SAME_SESSION",
+    });
+    let mappers: Vec<Value> = next.iter().copied().map(audience).collect();
+    Shop::open_with(realm, name, json!({ "attributes": attributes, "protocolMappers": mappers })).await
 }
 
 async fn exchange(service: &Shop<'_>, token: &str, more: &[(&str, &str)]) -> Result<Reply> {

@@ -8,6 +8,7 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use keyraft_harness::{Agent, Realm};
 use serde_json::{Value, json};
 
+use crate::exchange::{ACCESS_TOKEN, GRANT, service};
 use crate::forge::{Forge, opened};
 use crate::keyraft;
 use crate::shop::{REDIRECT, Reply, SECRET, Shop, parameter, reply};
@@ -257,6 +258,30 @@ async fn the_admin_api_serves_the_holder_of_a_bound_token() -> Result<()> {
     ] {
         let request = keyraft.http().get(&url).header("Authorization", format!("{scheme} {token}"));
         assert_eq!(reply(request.header("DPoP", proof)).await?.status, status, "{what}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_bound_token_is_exchanged_by_its_own_client_and_key() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("possession", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    service(&realm, "orders", &[]).await?;
+    let shop = service(&realm, "shop", &["orders"]).await?;
+    let (owner, thief) = (Holder::new(&realm)?, Holder::new(&realm)?);
+    let login = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
+    let tokens = owner.post("shop", "token", &login).await?;
+    let token = tokens.text("access_token")?;
+    let form = [("grant_type", GRANT), ("subject_token", token), ("subject_token_type", ACCESS_TOKEN)];
+
+    assert_eq!(owner.post("shop", "token", &form).await?.text("token_type")?, "DPoP");
+    for refused in [
+        shop.token(&form).await?,
+        thief.post("shop", "token", &form).await?,
+        owner.post("orders", "token", &form).await?,
+    ] {
+        assert_eq!(refused.refusal(), (400, "invalid_request"));
     }
     Ok(())
 }

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use http::StatusCode;
+use keyraft_cluster::View;
 use keyraft_cluster::command::{AttachClient, NewClientSession};
 use keyraft_cluster::session::{ClientSession, Kind, Notes, UserSession};
 use keyraft_core::sessions::Started;
@@ -15,6 +16,7 @@ use keyraft_wire::oauth::ErrorCode;
 use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{GrantError, Redemption};
+use crate::dpop;
 use crate::live;
 use crate::notes;
 use crate::refusal::Refusal;
@@ -48,6 +50,12 @@ pub enum ExchangeError {
     NewSession,
     #[error("Client is not within the token audience")]
     NotForClient,
+    #[error(
+        "Sender-constrained token exchange rejected as the token was not issued for the requesting client"
+    )]
+    BoundToOther,
+    #[error("{0}")]
+    Unproven(String),
     #[error("Audience not found")]
     UnknownAudience,
     #[error("Client disabled")]
@@ -107,21 +115,17 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     }
     let view = oidc.core.sessions.view().await?;
     let now = view.now();
-    let token = oidc
-        .signatures
-        .verify(verify::Kind::Access, &asked.realm, &asked.issuer, presented, now)
-        .map_err(|_| ExchangeError::Subject)?;
-    let live = match live::check(oidc, &asked.realm, &view, &token).await {
-        Ok(live) => live,
-        Err(live::Dead::Failure(error)) => return Err(error.into()),
-        Err(_) => return Err(ExchangeError::Subject.into()),
-    };
+    let verify = |kind| oidc.signatures.verify(kind, &asked.realm, &asked.issuer, presented, now);
+    let token = verify(verify::Kind::Access).or_else(|_| verify(verify::Kind::BoundAccess));
+    let token = token.map_err(|_| ExchangeError::Subject)?;
+    let live = behind(&request, &view, &token).await?;
     drop(view);
     request.about.get_or_init(|| live.user.user.id.clone());
     if client.client.public_client {
         return Err(ExchangeError::PublicClient.into());
     }
     let issued = issued(&client.client, params.get("requested_token_type"))?;
+    check_binding(&client.client, &token, request.key)?;
     check_holder(&client.client, &token)?;
     let audience = audience(&request).await?;
     let wanted = params.get("scope");
@@ -168,6 +172,22 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
         session,
         now,
     })
+}
+
+/// Those behind the subject token, if it still counts.
+async fn behind(request: &Redemption<'_>, view: &View, token: &Token) -> Result<live::Live, GrantError> {
+    live::check(request.oidc, &request.asked.realm, view, token).await.map_err(|dead| match dead {
+        live::Dead::Failure(error) => error.into(),
+        _ => ExchangeError::Subject.into(),
+    })
+}
+
+/// An exchange must not free a token of its key: its own client asks, with a proof, and the new one is bound again.
+fn check_binding(client: &Client, token: &Token, proven: Option<&str>) -> Result<(), ExchangeError> {
+    if token.key().is_some() && token.text("azp") != Some(&client.client_id) {
+        return Err(ExchangeError::BoundToOther);
+    }
+    dpop::confirm(token, proven).map_err(|error| ExchangeError::Unproven(error.to_string()))
 }
 
 /// What the client asks for, if it may have that.
