@@ -11,6 +11,7 @@ use crate::{
 
 pub(crate) const GRANT: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
 pub(crate) const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
+const REFRESH: (&str, &str) = ("requested_token_type", "urn:ietf:params:oauth:token-type:refresh_token");
 
 /// A mapper that puts a client into the audience.
 fn audience(client: &str) -> Value {
@@ -69,5 +70,29 @@ async fn a_service_gets_a_token_of_its_own_for_the_next_one() -> Result<()> {
     shop.post("logout", &[("refresh_token", hers.text("refresh_token")?)]).await?;
     assert_eq!(orders.userinfo(next.text("access_token")?).await?.status, 401);
     assert_eq!(exchange(&orders, token, &[]).await?.refusal(), (400, "invalid_request"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_exchange_gives_no_refresh_token_beyond_the_online_session() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("exchange", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    let orders = service(&realm, "orders", &[]).await?;
+    let shop = service(&realm, "shop", &["orders"]).await?;
+    let login = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
+    let online = shop.token(&login).await?;
+    let offline = shop.token(&[&login[..], &[("scope", "offline_access")]].concat()).await?;
+    let own = shop.token(&[("grant_type", "client_credentials")]).await?;
+    let guest = exchange(&orders, online.text("access_token")?, &[]).await?;
+
+    for refused in [
+        exchange(&shop, online.text("access_token")?, &[REFRESH, ("scope", "offline_access")]).await?,
+        exchange(&shop, offline.text("access_token")?, &[REFRESH]).await?,
+        exchange(&shop, own.text("access_token")?, &[REFRESH]).await?,
+        exchange(&orders, guest.text("access_token")?, &[REFRESH]).await?,
+    ] {
+        assert_eq!(refused.refusal(), (400, "invalid_request"), "{}", refused.body);
+    }
     Ok(())
 }

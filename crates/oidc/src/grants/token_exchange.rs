@@ -13,6 +13,7 @@ use keyraft_core::sessions::Started;
 use keyraft_core::{Error, UserRecord, consent_screen, limits};
 use keyraft_model::{Client, UnixMs};
 use keyraft_wire::oauth::ErrorCode;
+use keyraft_wire::oauth::scope::OFFLINE_ACCESS;
 use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{GrantError, Redemption};
@@ -48,6 +49,8 @@ pub enum ExchangeError {
     RequestedType,
     #[error("Refresh token not valid as requested_token_type because creating a new session is needed")]
     NewSession,
+    #[error("Scope offline_access not allowed for token exchange")]
+    Offline,
     #[error("Client is not within the token audience")]
     NotForClient,
     #[error(
@@ -131,10 +134,14 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     let wanted = params.get("scope");
     let held = live.session.as_ref().and_then(|session| session.clients.get(&client.client.id));
     let scope = match (wanted, held) {
+        (None, Some(held)) if issued == Issued::RefreshToken => without_offline(&held.scope),
         (None, Some(held)) => held.scope.clone(),
         (wanted, _) => GrantedScopes::request(&asked.realm, client, wanted)?.all(),
     };
     check_consent(&request, &live.user, &scope).await?;
+    if issued == Issued::RefreshToken {
+        check_refresh(&token, &scope)?;
+    }
     let is_held = held.is_some();
     let is_guest = live.session.is_some() && !is_held && issued != Issued::RefreshToken;
     let (session, now) = match live.session {
@@ -143,9 +150,6 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
             (Some(Arc::unwrap_or_clone(session)), now)
         }
         Some(session) if issued == Issued::RefreshToken => {
-            if session.kind == Kind::Offline {
-                return Err(ExchangeError::NewSession.into());
-            }
             let (session, now) = join(&request, &session, scope.clone()).await?;
             (Some(session), now)
         }
@@ -200,6 +204,19 @@ fn issued(client: &Client, named: Option<&str>) -> Result<Issued, ExchangeError>
         }
         found => found.ok_or(ExchangeError::RequestedType),
     }
+}
+
+/// A refresh token must end with the online session in which the subject token's client has a part.
+fn check_refresh(token: &Token, scope: &str) -> Result<(), ExchangeError> {
+    if token.text("sid").is_none() || token.is_offline() || token.is_guest() {
+        return Err(ExchangeError::NewSession);
+    }
+    if scope.split(' ').any(|word| word == OFFLINE_ACCESS) { Err(ExchangeError::Offline) } else { Ok(()) }
+}
+
+/// Offline access that a login granted is not handed on, and is no reason to refuse who did not ask for it.
+fn without_offline(scope: &str) -> String {
+    scope.split(' ').filter(|word| *word != OFFLINE_ACCESS).collect::<Vec<_>>().join(" ")
 }
 
 /// The token must have been meant for the client, or be its own.
