@@ -1,7 +1,7 @@
 //! Token exchange (RFC 8693): a service that was handed a token goes on with one of its own.
 
 use anyhow::Result;
-use keyraft_harness::Realm;
+use keyraft_harness::{Agent, Realm};
 use serde_json::{Value, json};
 
 use crate::{
@@ -93,6 +93,35 @@ async fn an_exchange_gives_no_refresh_token_beyond_the_online_session() -> Resul
         exchange(&orders, guest.text("access_token")?, &[REFRESH]).await?,
     ] {
         assert_eq!(refused.refusal(), (400, "invalid_request"), "{}", refused.body);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_revocation_reaches_what_was_exchanged_and_no_more() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("exchange", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    let stock = service(&realm, "stock", &[]).await?;
+    let orders = service(&realm, "orders", &["stock"]).await?;
+    let shop = service(&realm, "shop", &["orders"]).await?;
+    let blog = Shop::open(&realm, "blog").await?;
+
+    for kind in ["access_token", "refresh_token"] {
+        let mut agent = Agent::new(&keyraft);
+        let first = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
+        let apart = blog.redeem(&blog.code(&mut agent, &alice).await?).await?;
+        let second = exchange(&orders, first.text("access_token")?, &[REFRESH]).await?;
+        let third = exchange(&stock, second.text("access_token")?, &[REFRESH]).await?;
+        // A login in between does not cut the tie.
+        orders.code(&mut agent, &alice).await?;
+
+        shop.post("revoke", &[("token", first.text(kind)?)]).await?;
+
+        for (client, tokens, status) in [(&orders, second, 400), (&stock, third, 400), (&blog, apart, 200)] {
+            let answer = client.refresh(tokens.text("refresh_token")?).await?;
+            assert_eq!(answer.status, status, "{kind} {}", client.client_id);
+        }
     }
     Ok(())
 }

@@ -220,6 +220,17 @@ impl Sessions {
         self.write(Command::Touch(touch)).await.map(|_| ())
     }
 
+    /// Sets a note of a user session, if that still stands.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn note(&self, session: &UserSession, name: String, value: String) -> Result<(), Error> {
+        let notes = vec![(name, Some(value))];
+        self.write(Command::SetNotes { sid: session.sid.clone(), kind: session.kind, notes })
+            .await
+            .map(|_| ())
+    }
+
     /// The live session of that handle in this realm, by the realm's present limits.
     ///
     /// # Errors

@@ -1,7 +1,8 @@
 //! `POST /realms/{realm}/protocol/openid-connect/revoke` (RFC 7009).
 //!
-//! An access token is revoked alone. A refresh token takes its client out of the session, and the session with
+//! An access token is revoked by its id. A refresh token takes its client out of the session, and the session with
 //! it where that was the last client; an offline one ends the client's offline session.
+//! Either way the clients that exchanged its tokens leave the session ([`heirs`]).
 
 use std::sync::Arc;
 
@@ -18,6 +19,7 @@ use crate::Oidc;
 use crate::asked::Asked;
 use crate::client_auth::{self, ClientAuthError};
 use crate::cors::{Cors, ForeignOrigin};
+use crate::heirs;
 use crate::refusal::Refusal;
 use crate::tokens::verify::{Kind, Token};
 use crate::told::{Refused, client_auth_method, details, event};
@@ -181,14 +183,29 @@ async fn take(
     };
     if is_access {
         revoke_access(oidc, asked, &token, view.now()).await?;
+        if let Some(session) = session.as_ref().filter(|_| kind == SessionKind::Online) {
+            heirs::end(&oidc.core, &asked.realm, (&session.sid, &client.client.id), false).await?;
+        }
         return Ok(Revoked { token, is_access, session });
     }
     let session = session.ok_or(RevocationError::Invalid)?;
-    if !session.clients.contains_key(&client.client.id) {
-        return Err(RevocationError::NoSession);
-    }
-    oidc.core.sessions.end_client(&session.sid, kind, &client.client.id, true).await?;
+    leave(oidc, asked, &session, &client.client).await?;
     Ok(Revoked { token, is_access, session: Some(session) })
+}
+
+/// Takes the client out of the session, and its heirs; those also when he asks again after a failure between the two.
+async fn leave(
+    oidc: &Oidc,
+    asked: &Asked,
+    session: &UserSession,
+    client: &Client,
+) -> Result<(), RevocationError> {
+    let is_held = session.clients.contains_key(&client.id);
+    if is_held {
+        oidc.core.sessions.end_client(&session.sid, session.kind, &client.id, true).await?;
+    }
+    heirs::end(&oidc.core, &asked.realm, (&session.sid, &client.id), true).await?;
+    if is_held { Ok(()) } else { Err(RevocationError::NoSession) }
 }
 
 /// Remembers the token's id until it would have expired; revoking it twice is no error.

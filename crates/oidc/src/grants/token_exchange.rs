@@ -18,6 +18,7 @@ use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{GrantError, Redemption};
 use crate::dpop;
+use crate::heirs;
 use crate::live;
 use crate::notes;
 use crate::refusal::Refusal;
@@ -157,6 +158,9 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
             (Some(with_guest(Arc::unwrap_or_clone(session), &client.client, scope.clone(), now)), now)
         }
     };
+    if let Some(session) = session.as_ref().filter(|_| !is_guest) {
+        inherit(&request, session, (&live.client.client, &token), issued).await?;
+    }
     Ok(Authorization {
         grant: GrantType::TokenExchange,
         user: live.user,
@@ -286,6 +290,22 @@ async fn join(
             Err(Error::Internal(format!("a client did not join a session: {other:?}")).into())
         }
     }
+}
+
+/// Ties the client's part of the session to the client of the subject token.
+async fn inherit(
+    request: &Redemption<'_>,
+    session: &UserSession,
+    (giver, token): (&Client, &Token),
+    issued: Issued,
+) -> Result<(), GrantError> {
+    let (core, heir) = (&request.oidc.core, &request.client.client.id);
+    let only_narrows = giver.id == *heir && issued != Issued::RefreshToken;
+    if !only_narrows && heirs::note(core, session, &giver.id, heir).await? {
+        // A revocation between the first look and the note found no heir.
+        behind(request, &core.sessions.view().await?, token).await?;
+    }
+    Ok(())
 }
 
 /// The session as if the client had a part of it: for tokens that are gone with this answer, nothing is written.
