@@ -1,9 +1,13 @@
 //! Refresh tokens: kept, rotated, reused.
 
 use anyhow::Result;
+use keyraft_harness::Agent;
 use serde_json::json;
 
-use crate::{keyraft, shop::Shop};
+use crate::{
+    keyraft,
+    shop::{Shop, parameter},
+};
 
 #[tokio::test]
 async fn a_refresh_token_may_be_used_again_where_the_realm_does_not_revoke_it() -> Result<()> {
@@ -108,6 +112,36 @@ async fn a_refresh_token_that_is_spent_is_not_active() -> Result<()> {
     for (tokens, is_active) in [(first, false), (second, true)] {
         let form = [("token", tokens.text("refresh_token")?), ("token_type_hint", "refresh_token")];
         assert_eq!(shop.post("token/introspect", &form).await?.body["active"], is_active);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_offline_token_is_revoked_for_its_client_and_signs_out_of_all() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("refresh", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let blog = Shop::open(&realm, "blog").await?;
+
+    for (endpoint, name, expected) in
+        [("revoke", "token", [400, 400, 200, 200]), ("logout", "refresh_token", [400; 4])]
+    {
+        let (mut agent, mut held) = (Agent::new(&keyraft), Vec::new());
+        for client in [&shop, &blog] {
+            for scope in ["openid", "openid offline_access"] {
+                let back = agent.sign_in(&client.authorize(&[("scope", scope)])?, &alice).await?;
+                let tokens = client.redeem(&parameter(&back, "code")?).await?;
+                held.push((client, tokens.text("refresh_token")?.to_owned()));
+            }
+        }
+
+        shop.post(endpoint, &[(name, &held[1].1)]).await?;
+
+        let mut statuses = Vec::new();
+        for (client, token) in &held {
+            statuses.push(client.refresh(token).await?.status);
+        }
+        assert_eq!(statuses, expected, "{endpoint}");
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! `POST /realms/{realm}/protocol/openid-connect/revoke` (RFC 7009).
 //!
 //! An access token is revoked by its id. A refresh token takes its client out of the session, and the session with
-//! it where that was the last client; an offline one ends the client's offline session.
+//! it where that was the last client; an offline one does so in the offline and the online session.
 //! Either way the clients that exchanged its tokens leave the session ([`heirs`]).
 
 use std::sync::Arc;
@@ -202,6 +202,9 @@ async fn leave(
 ) -> Result<(), RevocationError> {
     let is_held = session.clients.contains_key(&client.id);
     if is_held {
+        if session.kind == SessionKind::Offline {
+            oidc.core.sessions.end_client(&session.sid, SessionKind::Online, &client.id, true).await?;
+        }
         oidc.core.sessions.end_client(&session.sid, session.kind, &client.id, true).await?;
     }
     heirs::end(&oidc.core, &asked.realm, (&session.sid, &client.id), true).await?;

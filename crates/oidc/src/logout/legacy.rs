@@ -1,7 +1,7 @@
 //! Keycloak's older way to sign out: an application posts the refresh token that it holds.
 //!
 //! It ends the whole session, every application in it. A token whose session is gone, or that has expired, is as
-//! good as signed out.
+//! good as signed out. An offline token ends both sessions of its `sid`.
 
 use std::sync::Arc;
 
@@ -136,6 +136,10 @@ async fn end(
     if oidc.core.sessions.find(&asked.realm, sid, kind).await?.is_none() {
         return Ok(Vec::new());
     }
-    let taken_out = (kind == SessionKind::Offline).then_some(&client.client.id);
-    Ok(backchannel::end(&oidc.core, (&asked.realm, &asked.issuer), (sid, kind), taken_out).await?)
+    let realm = (&*asked.realm, asked.issuer.as_str());
+    if kind == SessionKind::Offline {
+        // First, so that whoever asks again after a failure is not told that all is done.
+        backchannel::end(&oidc.core, realm, (sid, SessionKind::Online), None).await?;
+    }
+    Ok(backchannel::end(&oidc.core, realm, (sid, kind), None).await?)
 }
