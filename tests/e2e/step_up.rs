@@ -199,3 +199,25 @@ async fn a_name_beside_a_cookie_is_no_fresh_proof() -> Result<()> {
     assert_eq!(claims(tokens.text("id_token")?)?["auth_time"], proven);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_device_is_let_in_at_no_less_than_its_clients_minimum() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = climbing(&keyraft, 600).await?;
+    let attributes = json!({ "oauth2.device.authorization.grant.enabled": "true", "minimum.acr.value": "2" });
+    let shop = Shop::open_with(&realm, "shop", json!({ "attributes": attributes })).await?;
+    let (mut agent, alice) = (Agent::new(&keyraft), realm.person_with_codes("alice").await?);
+    let begun = shop.post("auth/device", &[("scope", "openid")]).await?;
+
+    let page = agent.open(begun.text("verification_uri_complete")?).await?;
+    let page = try_password(&mut agent, &page, "alice", &alice.password).await?;
+    assert!(page.form()?.has("otp"), "{}", page.body);
+    let mut consent = give_code(&mut agent, &page, &alice).await?.form()?;
+    consent.fields.retain(|(name, _)| name != "cancel");
+    agent.send(&consent).await?;
+
+    let grant = ("grant_type", "urn:ietf:params:oauth:grant-type:device_code");
+    let tokens = shop.token(&[grant, ("device_code", begun.text("device_code")?)]).await?;
+    assert_eq!(claims(tokens.text("id_token")?)?["acr"], "2");
+    Ok(())
+}

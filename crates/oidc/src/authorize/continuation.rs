@@ -166,7 +166,8 @@ impl Continuation {
         let lacks_pkce = self.challenge.is_none()
             && !gates::is_implicit(self.kind())
             && gates::required_method(realm, client).is_some();
-        self.is_asked() && (lacks_pkce || request.level < acr::minimum(&realm.realm, &client.client))
+        let lacks_level = request.level < acr::minimum(&realm.realm, &client.client);
+        if self.device.is_some() { lacks_level } else { self.is_asked() && (lacks_pkce || lacks_level) }
     }
 
     /// The redirect URI as the token request must repeat it.

@@ -18,7 +18,7 @@ use crate::authorize::continuation::Continuation;
 use crate::authorize::{self, gates};
 use crate::pages;
 use crate::tokens::GrantedScopes;
-use crate::{Oidc, told};
+use crate::{Oidc, acr, told};
 
 /// Why a code is none, for the event: in Keycloak's words.
 const NOT_FOUND: &str = "device code not found (it may already have been used)";
@@ -95,6 +95,8 @@ async fn waiting(
         client_id: client.client.client_id.clone(),
         force_consent: true,
         demands_consent: true,
+        // Keycloak asks for none here, which makes a device the way around the client's second factor.
+        level: acr::minimum(&asked.realm.realm, &client.client),
         scopes: scopes.ids(),
         continuation: Continuation::to_device(user_code, scopes.all()).to_bytes()?,
         ..LoginRequest::default()
