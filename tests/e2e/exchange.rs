@@ -125,3 +125,22 @@ async fn a_revocation_reaches_what_was_exchanged_and_no_more() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn introspection_does_not_widen_a_narrowed_token() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("exchange", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    let (orders, stock) = (service(&realm, "orders", &[]).await?, service(&realm, "stock", &[]).await?);
+    let shop = service(&realm, "shop", &["orders", "stock"]).await?;
+    let wide = shop.sign_in(&alice).await?;
+
+    let narrow = exchange(&shop, wide.text("access_token")?, &[("audience", "orders")]).await?;
+    let narrow = narrow.text("access_token")?;
+
+    assert!(stock.is_active(wide.text("access_token")?).await?);
+    assert!(!stock.is_active(narrow).await?);
+    let told = orders.post("token/introspect", &[("token", narrow)]).await?.body;
+    assert_eq!((&told["aud"], &told["resource_access"]), (&json!("orders"), &Value::Null), "{told}");
+    Ok(())
+}

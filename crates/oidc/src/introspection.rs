@@ -205,9 +205,10 @@ impl Question<'_> {
         });
         let mut claims = self.claims();
         mappers::apply(context.mappers, &context, Target::Introspection, &mut claims);
+        self.keep_narrow(&mut claims);
         let is_addressed = is_refresh_token
             || self.client.client.is_attribute("allow.token.introspection.without.audience.check")
-            || claims.aud.iter().any(|audience| audience == client_id);
+            || self.is_for_client(&claims);
         if !is_addressed {
             return Ok(None);
         }
@@ -216,6 +217,28 @@ impl Question<'_> {
         serde_json::to_vec(&claims)
             .map(Some)
             .map_err(|error| keyraft_core::Error::Internal(error.to_string()))
+    }
+
+    /// A token that names its audience is for nobody else, whomever mappers would add now.
+    fn is_for_client(&self, mapped: &Claims<'_>) -> bool {
+        let (client_id, named) = (self.client.client.client_id.as_str(), self.token.texts("aud"));
+        if named.is_empty() {
+            mapped.aud.iter().any(|audience| audience == client_id)
+        } else {
+            named.contains(&client_id)
+        }
+    }
+
+    /// Takes out the audiences that an exchange left out, and their roles: a gateway that asks for others believes `aud`.
+    fn keep_narrow(&self, mapped: &mut Claims<'_>) {
+        let named = self.token.texts("aud");
+        if !self.token.is_exchanged() || self.token.is_lightweight() || named.is_empty() {
+            return;
+        }
+        let (kept, added): (Vec<_>, Vec<_>) =
+            mapped.aud.drain(..).partition(|client| named.contains(&&**client));
+        mapped.aud = kept;
+        mapped.client_roles.retain(|(client, _)| !added.iter().any(|added| added == client));
     }
 
     /// What the token itself says; everything else is worked out anew.

@@ -197,6 +197,11 @@ impl Token {
         self.text("jti").is_some_and(|jti| jti.starts_with("nt") || jti.starts_with("ft"))
     }
 
+    /// Whether it leaves most of its claims to introspection.
+    pub fn is_lightweight(&self) -> bool {
+        self.text("jti").and_then(|jti| jti.get(2..4)) == Some("lt")
+    }
+
     /// Whether it was exchanged for another one.
     pub fn is_exchanged(&self) -> bool {
         self.text("jti").and_then(|jti| jti.get(4..7)) == Some("te:")
