@@ -5,16 +5,31 @@ use http::Method;
 use keyraft_harness::Keyraft;
 use serde_json::{Value, json};
 
-use crate::{keyraft, shop::Shop};
+use crate::{
+    keyraft,
+    shop::{Reply, Shop},
+};
 
-struct Asker<'a> {
+pub(crate) struct Asker<'a> {
     keyraft: &'a Keyraft,
     base: String,
     token: String,
 }
 
-impl Asker<'_> {
-    async fn ask(&self, method: Method, path: &str, body: Option<Value>) -> Result<(u16, Value)> {
+impl<'a> Asker<'a> {
+    pub(crate) fn with(shop: &Shop<'a>, tokens: &Reply) -> Result<Self> {
+        let token = tokens.text("access_token")?.to_owned();
+        Ok(Self { keyraft: shop.realm.keyraft(), base: format!("{}/account", shop.realm.issuer()), token })
+    }
+
+    /// Asks that the person's device for codes be removed; the status of the answer.
+    pub(crate) async fn remove_codes(&self) -> Result<u16> {
+        let held = self.ask(Method::GET, "/credentials?type=otp", None).await?.1;
+        let id = held[0]["userCredentialMetadatas"][0]["credential"]["id"].as_str().context("a device")?;
+        Ok(self.ask(Method::DELETE, &format!("/credentials/{id}"), None).await?.0)
+    }
+
+    pub(crate) async fn ask(&self, method: Method, path: &str, body: Option<Value>) -> Result<(u16, Value)> {
         let request = self.keyraft.http().request(method, format!("{}{path}", self.base));
         let mut request = request.bearer_auth(&self.token).header("accept", "application/json");
         if let Some(body) = body {
@@ -29,10 +44,7 @@ impl Asker<'_> {
 async fn asker<'a>(shop: &Shop<'a>, name: &str) -> Result<Asker<'a>> {
     let password = format!("{name} likes long walks");
     let form = [("grant_type", "password"), ("username", name), ("password", &password)];
-    let reply = shop.token(&form).await?;
-    let keyraft = shop.realm.keyraft();
-    let token = reply.text("access_token")?.to_owned();
-    Ok(Asker { keyraft, base: format!("{}/account", shop.realm.issuer()), token })
+    Asker::with(shop, &shop.token(&form).await?)
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@ use keyraft_harness::{Agent, Answer, Keyraft, Person, Realm, code_now};
 use serde_json::{Value, json};
 
 use crate::{
+    account::Asker,
     actions::set_up,
     flows::{config, configured, flow, part, step},
     keyraft,
@@ -219,5 +220,19 @@ async fn a_device_is_let_in_at_no_less_than_its_clients_minimum() -> Result<()> 
     let grant = ("grant_type", "urn:ietf:params:oauth:grant-type:device_code");
     let tokens = shop.token(&[grant, ("device_code", begun.text("device_code")?)]).await?;
     assert_eq!(claims(tokens.text("id_token")?)?["acr"], "2");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_password_alone_removes_no_device() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = climbing(&keyraft, 600).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let low = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
+    let back = Agent::new(&keyraft).sign_in(&shop.authorize(&[("acr_values", "2")])?, &alice).await?;
+    let high = Asker::with(&shop, &shop.redeem(&parameter(&back, "code")?).await?)?;
+
+    assert_eq!(low.remove_codes().await?, 403);
+    assert_eq!(high.remove_codes().await?, 204);
     Ok(())
 }

@@ -5,10 +5,19 @@
 
 use std::collections::BTreeMap;
 
+use keyraft_cluster::session::UserSession;
 use keyraft_model::{AuthenticatorConfig, Execution, Flow};
 
 use super::{Facts, Flows, MAX_DEPTH, Progress, Walk, credential_of, sorted};
 use crate::authenticator::Condition;
+
+/// The note of a session that says which levels of authentication it has reached, and when: Keycloak's name.
+pub(crate) const NOTE: &str = "loa-map";
+
+/// The levels that a session has reached, and when, in seconds since 1970.
+pub fn reached_in(session: &UserSession) -> BTreeMap<i64, i64> {
+    session.notes.get(NOTE).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+}
 
 /// What a login knows of levels when it begins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -93,6 +102,18 @@ pub fn to_set_up(flows: Flows<'_>, alias: &str, kind: &str, facts: &dyn Facts) -
     let gained = checked.iter().filter(|(_, checked)| *checked == kind).map(|(level, _)| *level).max()?;
     let held = checked.iter().filter(|(level, kind)| *level <= gained && facts.has_credential(kind));
     held.map(|(level, _)| *level).max()
+}
+
+/// Whether a session stands high enough to remove a credential of that kind.
+///
+/// It takes the level that the credential guards: else a password would be enough to remove the second factor and
+/// set up another. A level counts for `at_least_secs`, since one that stands for a single login is over at once.
+pub fn may_remove(flows: Flows<'_>, flow: &Flow, kind: &str, levels: &Levels, at_least_secs: i64) -> bool {
+    let checked = credentials(flows, flow, None, 0);
+    let guarded = checked.iter().filter(|(_, checked)| *checked == kind).map(|(level, _)| *level).max();
+    let Some(guarded) = guarded else { return true };
+    let mut enough = known(flows, flow, 0).into_iter().filter(|level| level.number >= guarded);
+    enough.any(|level| levels.stands(Level { max_age_secs: level.max_age_secs.max(at_least_secs), ..level }))
 }
 
 /// The kinds of credential that a flow checks, each with the level that it is checked for.

@@ -17,9 +17,6 @@ use crate::{
     identity::Identity,
 };
 
-/// The note of a session that says which levels of authentication it has reached, and when: Keycloak's name.
-pub(super) const LEVELS: &str = "loa-map";
-
 /// Keycloak's default of a required action's `max_auth_age`.
 const MAX_AUTH_AGE_SECS: i64 = 300;
 
@@ -155,6 +152,5 @@ pub(super) fn auth_time(journey: &Journey) -> UnixMs {
 
 /// The levels that a live session has reached, and when, in seconds since 1970.
 pub(super) fn reached_in(identity: &Identity) -> BTreeMap<i64, i64> {
-    let noted = identity.session.notes.get(LEVELS);
-    noted.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+    levels::reached_in(&identity.session)
 }

@@ -16,6 +16,7 @@ use keyraft_web::device;
 
 use super::{Journey, facts};
 use crate::{
+    flow::levels,
     identity::{self, REMEMBER_ME},
     protocol::{Finished, Grant, Granted, Refused, Told},
     view,
@@ -118,7 +119,7 @@ impl Journey {
             notes.insert(device::NOTE.into(), self.browser.origin.device.clone());
         }
         notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
-        notes.extend(self.levels_to_note().map(|levels| (facts::LEVELS.to_owned(), levels)));
+        notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));
         let start = StartSession {
             sid,
             realm: realm.realm.id.clone(),
@@ -144,7 +145,7 @@ impl Journey {
         let mut notes = grant.notes;
         if finished.is_fresh {
             notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
-            notes.extend(self.levels_to_note().map(|levels| (facts::LEVELS.to_owned(), levels)));
+            notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));
         }
         let attach = AttachClient {
             sid: sid.to_owned(),

@@ -3,6 +3,10 @@
 use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_core::required_actions::Action;
+use keyraft_login::flow::{
+    Flows,
+    levels::{self, Levels},
+};
 use keyraft_model::{Credential, CredentialId};
 use serde_json::{Map, Value, json};
 
@@ -124,8 +128,26 @@ pub(super) async fn remove(call: &Call, id: &str) -> Result<Reply, Refusal> {
         let sentence = "Credential type cannot be removed".to_owned();
         return Err(Refusal::Plain(StatusCode::BAD_REQUEST, sentence));
     }
+    if !is_level_enough(call, &found.kind).await? {
+        let sentence =
+            format!("Insufficient level of authentication for removing credential of type '{}'.", found.kind);
+        return Err(Refusal::Plain(StatusCode::FORBIDDEN, sentence));
+    }
     call.core.delete_credential(&call.bearer.realm, &call.bearer.user.user.id, &found.id).await?;
     Ok(Reply::Nothing)
+}
+
+/// Judged by the realm's flow and the client's own. The session says what was reached: a mapper can write any `acr`.
+async fn is_level_enough(call: &Call, kind: &str) -> Result<bool, Error> {
+    let realm = &call.bearer.realm;
+    let reached = call.bearer.session.as_deref().map(levels::reached_in).unwrap_or_default();
+    let levels = Levels { asked: None, reached, now_secs: call.core.sessions.view().await?.now().secs() };
+    let flows = Flows::new(&realm.flows, &realm.configs);
+    let own = call.bearer.client.client.authentication_flow_binding_overrides.get("browser");
+    let own = own.and_then(|id| flows.find(&id.as_str().into()));
+    let mut bound = flows.find_by_alias(&realm.realm.browser_flow).into_iter().chain(own);
+    let time_to_act = realm.realm.access_code_lifespan_user_action;
+    Ok(bound.all(|flow| levels::may_remove(flows, flow, kind, &levels, time_to_act)))
 }
 
 async fn held(call: &Call) -> Result<Vec<Credential>, Error> {
