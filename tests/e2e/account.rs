@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::Keyraft;
+use keyraft_harness::{Agent, Keyraft, Person};
 use serde_json::{Value, json};
 
 use crate::{
@@ -45,6 +45,11 @@ async fn asker<'a>(shop: &Shop<'a>, name: &str) -> Result<Asker<'a>> {
     let password = format!("{name} likes long walks");
     let form = [("grant_type", "password"), ("username", name), ("password", &password)];
     Asker::with(shop, &shop.token(&form).await?)
+}
+
+async fn offline(shop: &Shop<'_>, alice: &Person) -> Result<Reply> {
+    let who = [("username", "alice"), ("password", alice.password.as_str())];
+    shop.token(&[who, [("grant_type", "password"), ("scope", "offline_access")]].concat()).await
 }
 
 #[tokio::test]
@@ -133,5 +138,40 @@ async fn sessions_and_consents_are_seen_and_ended_and_only_his_own() -> Result<(
     assert_eq!((given.0, &given.1["grantedScopes"][0]["displayText"]), (200, &json!("User profile")));
     assert!(listed.1.as_array().context("a list")?.iter().any(|app| app["clientId"] == "bank"));
     assert_eq!(taken_back.0, 204);
+    Ok(())
+}
+
+#[tokio::test]
+async fn offline_sessions_are_seen_and_ended_like_others() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("offline", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let (phone, tablet) = (offline(&shop, &alice).await?, offline(&shop, &alice).await?);
+    let (asker, sid) = (asker(&shop, "alice").await?, phone.text("session_state")?);
+
+    assert!(asker.ask(Method::GET, "/sessions/devices", None).await?.1.to_string().contains(sid));
+    asker.ask(Method::DELETE, &format!("/sessions/{sid}"), None).await?;
+    assert_eq!(shop.refresh(phone.text("refresh_token")?).await?.status, 400);
+    assert_eq!(shop.refresh(tablet.text("refresh_token")?).await?.status, 200);
+    asker.ask(Method::DELETE, "/sessions", None).await?;
+    assert_eq!(shop.refresh(tablet.text("refresh_token")?).await?.status, 400);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_page_of_devices_ends_offline_sessions() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if !keyraft.is_own() {
+        return Ok(()); // the original's pages are an application of their own
+    }
+    let realm = keyraft.realm("devices", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let (phone, mut agent) = (offline(&shop, &alice).await?, Agent::new(&keyraft));
+    shop.code(&mut agent, &alice).await?;
+
+    let form = agent.open(&format!("{}/account/devices", realm.issuer())).await?.form()?;
+    agent.send(&form).await?;
+
+    assert_eq!(shop.refresh(phone.text("refresh_token")?).await?.status, 400);
     Ok(())
 }

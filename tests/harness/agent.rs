@@ -216,7 +216,8 @@ impl Answer {
         let start = page.find("<form").with_context(|| format!("no form: {} {page}", self.status))?;
         let end = page[start..].find("</form").map_or(page.len(), |length| start + length);
         let form = &page[start..end];
-        let action = attribute(form, "action").context("a form without an action")?;
+        // Without one it goes to the page itself.
+        let action = attribute(form, "action").unwrap_or_default();
         let tags = form.split('<').filter(|tag| tag.starts_with("input") || tag.starts_with("button"));
         let tags = tags.filter(|tag| {
             let checkable = matches!(attribute(tag, "type").as_deref(), Some("checkbox" | "radio"));

@@ -17,6 +17,7 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use axum::routing::{any, get};
 use http::{HeaderMap, Method};
+use keyraft_cluster::session::Kind;
 use keyraft_oidc::Oidc;
 use keyraft_web::{Query, RequestOrigin};
 
@@ -24,6 +25,9 @@ pub use pages::{Bar, Device, DevicesPage, Fact, ProfilePage, State as FactState,
 
 /// The path of the devices below the account's.
 const DEVICES: &str = "/devices";
+
+/// A device that holds an offline token is signed in too, and for longest.
+const ALL_KINDS: &[Kind] = &[Kind::Online, Kind::Offline];
 
 /// The routes below `/realms/{realm}/account`: pages for browsers, and the API for who asks for JSON.
 pub fn router(oidc: Oidc) -> Router {

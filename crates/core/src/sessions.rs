@@ -79,6 +79,25 @@ impl Sessions {
         Ok(self.cluster.view_of_user(realm, user, kind).await?)
     }
 
+    /// The sessions of a user, kind after kind, those that only the database holds included.
+    ///
+    /// # Errors
+    /// As [`Sessions::view_of`].
+    pub async fn of_user(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        kinds: &[Kind],
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        let mut all = Vec::new();
+        for kind in kinds {
+            all.extend(self.view_of_user(realm, user, *kind).await?.sessions_of_user(realm, user, *kind));
+        }
+        // An offline session that has lost its last client is over.
+        all.retain(|session| session.kind == Kind::Online || !session.clients.is_empty());
+        Ok(all)
+    }
+
     /// A page of the sessions of a realm, or of those that a client has a part in: those in memory first, then those
     /// that only the database holds.
     ///

@@ -1,9 +1,11 @@
 //! Where am I signed in, and how do I end it elsewhere.
 
+use std::collections::HashSet;
+
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode};
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::UserSession;
 use keyraft_core::{Core, Error};
 use keyraft_login::identity;
 use keyraft_model::Event;
@@ -13,9 +15,9 @@ use keyraft_web::{
     Form, Notice, Page, Query, RequestId, RequestOrigin, Tone, csrf, device, failure, page, time,
 };
 
-use super::DEVICES;
 use super::door::{Call, Visitor};
 use super::pages::{Device, DevicesPage};
+use super::{ALL_KINDS, DEVICES};
 
 /// More sessions than anybody can look at: the rest is ended by "Sign out all others".
 const SHOWN: usize = 50;
@@ -80,17 +82,17 @@ async fn end(
     chosen: impl Fn(&str) -> bool,
 ) -> Result<usize, Error> {
     let own = &visitor.identity.session;
-    let view = core.sessions.view_of_user(&own.realm, &own.user, Kind::Online).await?;
+    let now = core.sessions.view().await?.now();
     let issuer = call.origin.issuer(&visitor.realm.realm);
     let mut count = 0;
-    for session in view.sessions_of_user(&own.realm, &own.user, Kind::Online) {
+    for session in core.sessions.of_user(&own.realm, &own.user, ALL_KINDS).await? {
         if session.sid == own.sid || !chosen(&name_of(&session.sid)) {
             continue;
         }
         let realm = (&*visitor.realm, issuer.as_str());
-        count += backchannel::end(core, realm, (&session.sid, Kind::Online), None).await?.len();
+        count += backchannel::end(core, realm, (&session.sid, session.kind), None).await?.len();
         core.events.emit(&Event {
-            time: view.now(),
+            time: now,
             kind: "LOGOUT".into(),
             realm_id: session.realm.clone(),
             user_id: Some(session.user.to_string()),
@@ -104,8 +106,10 @@ async fn end(
 
 async fn page(core: &Core, visitor: &Visitor, done: Option<&str>) -> Result<Page, Error> {
     let own = &visitor.identity.session;
-    let view = core.sessions.view_of_user(&own.realm, &own.user, Kind::Online).await?;
-    let mut sessions = view.sessions_of_user(&own.realm, &own.user, Kind::Online);
+    let mut sessions = core.sessions.of_user(&own.realm, &own.user, ALL_KINDS).await?;
+    // An offline session has the handle of the session that it came from: they are one device.
+    let mut seen = HashSet::new();
+    sessions.retain(|session| seen.insert(session.sid.clone()));
     sessions.sort_by_key(|session| (session.sid != own.sid, std::cmp::Reverse(session.last_use)));
     let mut devices = Vec::new();
     for session in sessions.iter().take(SHOWN) {

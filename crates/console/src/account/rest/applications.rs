@@ -11,15 +11,16 @@ use keyraft_model::{Client, ClientUuid, Consent, ScopeId};
 use serde_json::{Map, Value, json};
 
 use super::{Call, MANAGES_CONSENT, READS_APPLICATIONS, READS_CONSENT, Refusal, Reply};
+use crate::account::ALL_KINDS;
 
 /// `GET /applications`: those that he is signed in to, holds offline tokens of, or allowed something.
 pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     call.require(READS_APPLICATIONS)?;
     let (realm, user) = (&call.bearer.realm.realm.id, &call.bearer.user.user.id);
-    let view = call.core.sessions.view().await?;
+    let sessions = call.core.sessions.of_user(realm, user, ALL_KINDS).await?;
     let of_kind = |kind| -> BTreeSet<ClientUuid> {
-        let sessions = view.sessions_of_user(realm, user, kind);
-        sessions.iter().flat_map(|session| session.clients.keys().cloned()).collect()
+        let sessions = sessions.iter().filter(|session| session.kind == kind);
+        sessions.flat_map(|session| session.clients.keys().cloned()).collect()
     };
     let (online, offline) = (of_kind(Kind::Online), of_kind(Kind::Offline));
     let given = call.core.list_consents(realm, user).await?;

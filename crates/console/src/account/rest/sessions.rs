@@ -10,22 +10,23 @@ use keyraft_web::device;
 use serde_json::{Map, Value};
 
 use super::{Call, MANAGES, READS_PROFILE, Refusal, Reply};
+use crate::account::ALL_KINDS;
 
 /// `GET /sessions`.
 pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     call.require(READS_PROFILE)?;
     let mut shown = Vec::new();
-    for session in held(call).await? {
+    for session in held(call, &[Kind::Online]).await? {
         shown.push(one(call, &session).await?);
     }
     Ok(Reply::Json(shown.into()))
 }
 
-/// `GET /sessions/devices`: the same, by the system that they are on.
+/// `GET /sessions/devices`: the same and the offline ones, by the system that they are on.
 pub(super) async fn devices(call: &Call) -> Result<Reply, Refusal> {
     call.require(READS_PROFILE)?;
     let mut devices: Vec<Device> = Vec::new();
-    for session in held(call).await? {
+    for session in held(call, ALL_KINDS).await? {
         let system = system(&session);
         let place = devices.iter().position(|device| device.system == system);
         let place = place.unwrap_or_else(|| {
@@ -75,7 +76,7 @@ fn system(session: &UserSession) -> String {
 pub(super) async fn end_all(call: &Call) -> Result<Reply, Refusal> {
     call.require(MANAGES)?;
     let with_own = call.ask.query.get("current") == Some("true");
-    for session in held(call).await? {
+    for session in held(call, ALL_KINDS).await? {
         if with_own || !is_own(call, &session) {
             end_one(call, &session).await?;
         }
@@ -86,7 +87,7 @@ pub(super) async fn end_all(call: &Call) -> Result<Reply, Refusal> {
 /// `DELETE /sessions/{id}`: one of his own; another's is none.
 pub(super) async fn end(call: &Call, sid: &str) -> Result<Reply, Refusal> {
     call.require(MANAGES)?;
-    for session in held(call).await? {
+    for session in held(call, ALL_KINDS).await? {
         if session.sid == sid {
             end_one(call, &session).await?;
         }
@@ -94,15 +95,14 @@ pub(super) async fn end(call: &Call, sid: &str) -> Result<Reply, Refusal> {
     Ok(Reply::Nothing)
 }
 
-async fn held(call: &Call) -> Result<Vec<Arc<UserSession>>, Error> {
+async fn held(call: &Call, kinds: &[Kind]) -> Result<Vec<Arc<UserSession>>, Error> {
     let (realm, user) = (&call.bearer.realm.realm.id, &call.bearer.user.user.id);
-    let view = call.core.sessions.view_of_user(realm, user, Kind::Online).await?;
-    Ok(view.sessions_of_user(realm, user, Kind::Online))
+    call.core.sessions.of_user(realm, user, kinds).await
 }
 
 async fn end_one(call: &Call, session: &UserSession) -> Result<(), Error> {
     let realm = (&*call.bearer.realm, call.issuer.as_str());
-    Box::pin(backchannel::end(&call.core, realm, (&session.sid, Kind::Online), None)).await?;
+    Box::pin(backchannel::end(&call.core, realm, (&session.sid, session.kind), None)).await?;
     let now = call.core.sessions.view().await?.now();
     call.core.events.emit(&Event {
         time: now,
@@ -118,7 +118,7 @@ async fn end_one(call: &Call, session: &UserSession) -> Result<(), Error> {
 }
 
 fn is_own(call: &Call, session: &UserSession) -> bool {
-    call.bearer.session.as_ref().is_some_and(|own| own.sid == session.sid)
+    call.bearer.session.as_ref().is_some_and(|own| own.sid == session.sid && own.kind == session.kind)
 }
 
 async fn one(call: &Call, session: &UserSession) -> Result<Value, Error> {
