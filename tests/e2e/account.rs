@@ -175,3 +175,21 @@ async fn the_page_of_devices_ends_offline_sessions() -> Result<()> {
     assert_eq!(shop.refresh(phone.text("refresh_token")?).await?.status, 400);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_token_that_is_not_meant_for_the_account_does_not_open_it() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("audience", json!({})).await?;
+    realm.person("alice").await?;
+
+    for (scope, status) in [("roles", 200), ("profile", 401)] {
+        for light in ["false", "true"] {
+            let attributes = json!({ "client.use.lightweight.access.token.enabled": light });
+            let client = json!({ "defaultClientScopes": ["basic", scope], "attributes": attributes });
+            let shop = Shop::open_with(&realm, &format!("{scope}-{light}"), client).await?;
+            let answer = asker(&shop, "alice").await?.ask(Method::GET, "/", None).await?;
+            assert_eq!(answer.0, status, "{}", shop.client_id);
+        }
+    }
+    Ok(())
+}

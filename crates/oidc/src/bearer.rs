@@ -33,6 +33,8 @@ pub struct Bearer {
     pub session: Option<Arc<UserSession>>,
     /// Client scopes that were granted with it, by name.
     pub scopes: Vec<String>,
+    /// The token itself.
+    pub(crate) token: Arc<Token>,
 }
 
 /// Why nobody is let in.
@@ -55,7 +57,7 @@ pub enum BearerError {
 /// See [`BearerError`].
 pub async fn bearer(oidc: &Oidc, origin: &RequestOrigin, headers: &HeaderMap) -> Result<Bearer, BearerError> {
     let presented = token_in(headers, "bearer").ok_or(BearerError::Unauthorized)?;
-    Ok(behind(oidc, origin, headers, Kind::Access, presented).await?.0)
+    behind(oidc, origin, headers, Kind::Access, presented).await
 }
 
 /// As [`bearer`], and a bound token counts beside a proof for this method and path (RFC 9449 section 7.1).
@@ -69,7 +71,7 @@ pub async fn bearer_or_holder(
     (method, path): (&Method, &str),
 ) -> Result<Bearer, BearerError> {
     let Some(presented) = token_in(headers, "dpop") else { return bearer(oidc, origin, headers).await };
-    let (holder, token) = behind(oidc, origin, headers, Kind::BoundAccess, presented).await?;
+    let holder = behind(oidc, origin, headers, Kind::BoundAccess, presented).await?;
     let realm = &holder.realm.realm;
     let asked = Asked {
         realm: Arc::clone(&holder.realm),
@@ -83,7 +85,7 @@ pub async fn bearer_or_holder(
         bases.into_iter().chain(origin.backchannel.as_deref()).map(|base| format!("{base}{path}")).collect()
     };
     match dpop::proof_at(oidc, &asked, method, addresses, Some(presented)).await {
-        Ok(Some(proven)) if token.key() == Some(&proven) => Ok(holder),
+        Ok(Some(proven)) if holder.token.key() == Some(&proven) => Ok(holder),
         Err(ProofError::Failure(error)) => Err(error.into()),
         Ok(_) | Err(_) => Err(BearerError::Unauthorized),
     }
@@ -96,7 +98,7 @@ async fn behind(
     headers: &HeaderMap,
     kind: Kind,
     presented: &str,
-) -> Result<(Bearer, Arc<Token>), BearerError> {
+) -> Result<Bearer, BearerError> {
     let realm = issuer_of(oidc, origin, presented).await?.ok_or(BearerError::Unauthorized)?;
     let view = oidc.core.sessions.view().await?;
     let token = oidc.signatures.verify(kind, &realm, &origin.issuer(&realm.realm), presented, view.now());
@@ -115,7 +117,7 @@ async fn behind(
         }
     }
     let scopes = token.text("scope").unwrap_or_default().split(' ').map(str::to_owned).collect();
-    Ok((Bearer { realm, user: live.user, client: live.client, session: live.session, scopes }, token))
+    Ok(Bearer { realm, user: live.user, client: live.client, session: live.session, scopes, token })
 }
 
 /// The origin of a request that does not come from our own pages.

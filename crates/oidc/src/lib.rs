@@ -7,6 +7,7 @@
 
 mod acr;
 pub mod asked;
+mod audience;
 pub mod authorize;
 pub mod backchannel;
 pub mod bearer;

@@ -192,8 +192,9 @@ async fn answer(
     if !scope::contains(granted, scope::OPENID) {
         return Err(UserinfoError::NotOpenId);
     }
-    let is_lightweight = token.text("jti").and_then(|jti| jti.get(2..4)) == Some("lt");
-    if is_lightweight && !live.client.client.is_attribute("allow.userinfo.with.lightweight.access.token") {
+    if token.is_lightweight()
+        && !live.client.client.is_attribute("allow.userinfo.with.lightweight.access.token")
+    {
         return Err(UserinfoError::Lightweight);
     }
     // An answer that was to be encrypted is not given in clear to a token from before that setting.

@@ -2,7 +2,7 @@
 //!
 //! Whoever presents an access token of this realm speaks for the person that it names, as far as he holds roles of
 //! the client `account` and the client that got the token may carry them. As in the admin API, roles are what is
-//! stored now; no claim counts. Paths, bodies and statuses are Keycloak's.
+//! stored now; the token must be addressed to `account`. Paths, bodies and statuses are Keycloak's.
 
 mod applications;
 mod credentials;
@@ -150,7 +150,8 @@ async fn enter(oidc: &Oidc, ask: Ask) -> Result<Call, Refusal> {
     let held = roles.iter().filter_map(|id| realm.roles.find(id));
     let of_account = held.filter(|role| role.client.as_ref() == Some(&account.client.id));
     let roles: Vec<String> = of_account.map(|role| role.name.clone()).collect();
-    if roles.is_empty() {
+    // A service that was handed a token for itself must not manage the account with it.
+    if roles.is_empty() || !Box::pin(bearer.is_for(oidc, &ask.origin, ACCOUNT)).await? {
         return Err(unauthorized());
     }
     let t = Messages::for_locale(&realm.realm, &Locales::read(&ask.headers, &ask.query));

@@ -1,0 +1,43 @@
+//! Whom a bearer token is meant for (RFC 9068 section 4).
+
+use keyraft_cluster::session::Notes;
+use keyraft_core::Error;
+use keyraft_web::RequestOrigin;
+use keyraft_wire::oidc::claims::Claims;
+
+use crate::Oidc;
+use crate::bearer::Bearer;
+use crate::mappers::{self, Target};
+use crate::tokens::{GrantedScopes, Moment, Subject};
+
+impl Bearer {
+    /// Whether the token is addressed to that client.
+    ///
+    /// A lightweight one does not carry its audience: that is worked out as introspection would tell it.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn is_for(&self, oidc: &Oidc, origin: &RequestOrigin, client_id: &str) -> Result<bool, Error> {
+        let Self { realm, client, user, token, .. } = self;
+        let is_named = token.texts("aud").contains(&client_id);
+        if is_named || !token.is_lightweight() {
+            return Ok(is_named);
+        }
+        let now = oidc.core.sessions.view().await?.now();
+        let scopes = GrantedScopes::of(realm, client, token.text("scope")).permitted(realm, user);
+        let subject = Subject::gather(oidc.sources(), realm, client, user, scopes).await?;
+        let (issuer, none) = (origin.issuer(&realm.realm), Notes::new());
+        let context = subject.context(Moment {
+            issuer: &issuer,
+            base_url: origin.realm_base(&realm.realm),
+            sid: token.text("sid"),
+            session_notes: self.session.as_ref().map_or(&none, |session| &session.notes),
+            acr: None,
+            nonce: None,
+            now,
+        });
+        let mut claims = Claims::default();
+        mappers::apply(context.mappers, &context, Target::Introspection, &mut claims);
+        Ok(claims.aud.iter().any(|audience| audience == client_id))
+    }
+}
