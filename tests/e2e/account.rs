@@ -193,3 +193,29 @@ async fn a_token_that_is_not_meant_for_the_account_does_not_open_it() -> Result<
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn an_address_that_has_its_own_action_is_not_edited_with_the_profile() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("address", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let path = realm.path("/authentication/required-actions/UPDATE_EMAIL");
+    let mut action = keyraft.read(&path).await?;
+    action["enabled"] = json!(true);
+    keyraft.admin(Method::PUT, &path, Some(action)).await?;
+    let (asker, mut agent) = (asker(&shop, "alice").await?, Agent::new(&keyraft));
+    shop.code(&mut agent, &alice).await?;
+    let mut profile = json!({ "username": "alice", "firstName": "A", "lastName": "B" });
+
+    let without = asker.ask(Method::POST, "/", Some(profile.clone())).await?;
+    profile["email"] = json!("thief@example.com");
+    let with = asker.ask(Method::POST, "/", Some(profile)).await?;
+    assert_eq!((without.0, &with.1["errorMessage"]), (204, &json!("error-user-attribute-read-only")));
+    let mut form = agent.open(&shop.authorize(&[("kc_action", "UPDATE_PROFILE")])?).await?.form()?;
+    assert!(form.has("firstName") && !form.has("email"));
+    form.fields.push(("email".into(), "thief@example.com".into()));
+    agent.send(&form).await?;
+
+    assert_eq!(asker.ask(Method::GET, "/", None).await?.1["email"], "alice@example.com");
+    Ok(())
+}

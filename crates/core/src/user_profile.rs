@@ -33,6 +33,9 @@ pub struct UserProfile {
     /// Whether the realm speaks several languages: then everybody has a [`LOCALE`], otherwise nobody.
     #[serde(skip)]
     pub internationalized: bool,
+    /// Whether `UPDATE_EMAIL` is switched on: then no edit of his profile changes a person's address.
+    #[serde(skip)]
+    pub guards_email: bool,
 }
 
 /// The attribute that holds a person's language.
@@ -247,7 +250,20 @@ impl UserProfile {
         }
     }
 
+    /// Whether the owner of these attributes has an address that is not his to edit: who changes it can have the
+    /// password reset.
+    pub fn is_email_fixed(&self, stored: &MultiAttributes) -> bool {
+        self.guards_email && stored.get("email").into_iter().flatten().any(|address| !address.is_empty())
+    }
+
     fn may_edit(&self, name: &str, change: &Change<'_>) -> bool {
+        let is_address = name == "email" || (name == "username" && change.email_as_username);
+        if is_address
+            && change.editor == Editor::User
+            && change.stored.is_some_and(|stored| self.is_email_fixed(stored))
+        {
+            return false;
+        }
         if name == "username" && change.stored.is_some() && !change.username_editable {
             return false;
         }

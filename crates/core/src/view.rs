@@ -87,6 +87,8 @@ impl RealmView {
         self.profile.get_or_init(|| {
             let mut profile = UserProfile::of(&self.components);
             profile.internationalized = self.realm.internationalization_enabled;
+            profile.guards_email =
+                self.required_actions.iter().any(|action| action.enabled && action.alias == "UPDATE_EMAIL");
             profile
         })
     }

@@ -148,13 +148,16 @@ fn update_profile(journey: &Journey, action: Action, user: &UserRecord, notice: 
     let frame = frame(journey, &t, &client);
     let url = journey.url("required-action", Some(action.alias()), true);
     let is_name_fixed = !journey.browser.realm.realm.edit_username_allowed;
-    let fields = if let Notice::Profile(given, faults) = notice {
+    let values = keyraft_core::user_profile::values_of(&user.user);
+    let mut fields = if let Notice::Profile(given, faults) = notice {
         profile_fields(journey, &t, given, faults, is_name_fixed)
     } else {
         let faults = actions::profile_faults(journey, user);
-        let values = keyraft_core::user_profile::values_of(&user.user);
         profile_fields(journey, &t, &values, &faults, is_name_fixed)
     };
+    if journey.browser.realm.profile().is_email_fixed(&values) {
+        fields.retain(|field| field.name != "email");
+    }
     let page = UpdateProfilePage {
         t: &t,
         frame: &frame,

@@ -58,6 +58,9 @@ fn metadata(call: &Call, profile: &UserProfile) -> Value {
         return metadata;
     };
     for attribute in attributes.iter_mut().filter_map(Value::as_object_mut) {
+        if profile.guards_email && attribute.get("name") == Some(&"email".into()) {
+            attribute.insert("readOnly".into(), true.into());
+        }
         // The original says of the address alone that it has no annotations.
         if attribute.get("name") == Some(&"email".into()) && !attribute.contains_key("annotations") {
             attribute.insert("annotations".into(), json!({}));
@@ -93,6 +96,10 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
         scopes: &call.bearer.scopes,
     };
     let mut faults = as_told_to_owner(profile.check(&change).err().unwrap_or_default());
+    // A login may ask for a first address; a token may not give one.
+    if !profile.is_email_fixed(&stored) && profile.is_email_fixed(&wanted) {
+        faults.push(fault("email", "error-user-attribute-read-only"));
+    }
     let is_taken = call.core.is_free(realm, &wanted, Some(&user.id)).await;
     let conflict = match is_taken {
         Ok(()) => None,
