@@ -235,3 +235,23 @@ async fn the_form_of_an_action_lasts_for_its_own_lifespan() -> Result<()> {
     assert_eq!(parameter(&in_time.url, "kc_action_status")?, "success");
     Ok(())
 }
+
+#[tokio::test]
+async fn an_impersonation_is_no_fresh_proof() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("posing", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let path = realm.path(&format!("/users/{}/impersonation", alice.id));
+    let (answer, mut agent) = (keyraft.admin(Method::POST, &path, None).await?, Agent::new(&keyraft));
+    for line in answer.headers().get_all("set-cookie") {
+        let cookie = line.to_str()?.split(';').next().and_then(|pair| pair.split_once('='));
+        let (name, value) = cookie.context("a cookie")?;
+        agent.plant("localhost", name, value);
+    }
+
+    parameter(&agent.clone().open(&shop.authorize(&[])?).await?.url, "code")?;
+    for wish in [("kc_action", "UPDATE_PASSWORD"), ("kc_action", "CONFIGURE_TOTP"), ("max_age", "600")] {
+        assert!(agent.clone().open(&shop.authorize(&[wish])?).await?.form()?.has("password"), "{wish:?}");
+    }
+    Ok(())
+}

@@ -147,7 +147,8 @@ impl Facts for PersonFacts<'_> {
 pub(super) fn auth_time(journey: &Journey) -> UnixMs {
     let Some(identity) = &journey.identity else { return journey.now };
     let noted = identity.session.notes.get("AUTH_TIME").and_then(|secs| secs.parse().ok());
-    noted.map_or(identity.session.started, UnixMs::from_secs)
+    // In an impersonated session he never did: its start must not let an administrator set his password.
+    UnixMs::from_secs(noted.unwrap_or(0))
 }
 
 /// The levels that a live session has reached, and when, in seconds since 1970.
