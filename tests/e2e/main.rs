@@ -11,6 +11,7 @@ mod actions;
 mod admin;
 mod apply;
 mod authority;
+mod back_channel;
 mod code;
 mod commands;
 mod conditions;

@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::{
-    command::FenceScope,
-    session::{Kind, UserSession},
-};
+use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{ClientView, UserRecord};
 use keyraft_oidc::backchannel;
 use serde_json::{Value, json};
@@ -110,7 +107,7 @@ pub(crate) async fn revoke_consent(cx: Context) -> Result<Reply, Error> {
     if !cx.core.revoke_consent(realm, user, id).await? && !holds_token {
         return Err(Error::not_found("Consent nor offline token not found"));
     }
-    let scope = FenceScope::ClientAtUser(realm.clone(), user.clone(), id.clone());
-    cx.core.sessions.end_before(scope, &[Kind::Online, Kind::Offline]).await?;
+    let issuer = cx.origin.issuer(&cx.realm.realm);
+    backchannel::end_client_at_user(&cx.core, (&cx.realm, &issuer), user, &client).await?;
     Ok(Reply::Nothing)
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, future::BoxFuture};
 use keyraft_cluster::{
-    command::{EndUser, EndWithNotice, NewNotice, Notice, NoticeTo, Settled},
+    command::{EndUser, EndWithNotice, FenceScope, NewNotice, Notice, NoticeTo, Settled},
     session::{Kind, UserSession},
 };
 use keyraft_core::{ClientView, Core, Error, RealmView, jobs::Job};
@@ -108,6 +108,38 @@ pub async fn end_user(core: &Core, realm: &RealmView, issuer: &str, user: &UserI
     let ended = core.sessions.end_user_with_notice(end, stood).await;
     core.hurry();
     ended
+}
+
+/// Takes a client out of all sessions of a user, offline ones too.
+///
+/// The person stays signed in. The client is told of the online sessions, as in Keycloak.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn end_client_at_user(
+    core: &Core,
+    (realm, issuer): (&RealmView, &str),
+    user: &UserId,
+    client: &ClientView,
+) -> Result<(), Error> {
+    let (of, id) = (&realm.realm.id, &client.client.id);
+    if address(client).is_some() {
+        let mut sessions = core.sessions.of_user(of, user, &[Kind::Online]).await?;
+        sessions.retain(|session| session.clients.contains_key(id));
+        for session in sessions {
+            let end = EndWithNotice {
+                sid: session.sid.clone(),
+                kind: session.kind,
+                client: Some(id.clone()),
+                or_session: false,
+                notify: NoticeTo { issuer: issuer.to_owned(), clients: None },
+            };
+            core.sessions.end_with_notice(end).await?;
+        }
+        core.hurry();
+    }
+    let scope = FenceScope::ClientAtUser(of.clone(), user.clone(), id.clone());
+    core.sessions.end_before(scope, &[Kind::Online, Kind::Offline]).await
 }
 
 /// Those of the clients that want to be told. One that cannot be looked up now is asked later.

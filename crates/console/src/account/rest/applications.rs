@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use http::StatusCode;
-use keyraft_cluster::command::FenceScope;
 use keyraft_cluster::session::Kind;
 use keyraft_core::{ClientView, Error};
 use keyraft_model::{Client, ClientUuid, Consent, ScopeId};
+use keyraft_oidc::backchannel;
 use serde_json::{Map, Value, json};
 
 use super::{Call, MANAGES_CONSENT, READS_APPLICATIONS, READS_CONSENT, Refusal, Reply};
@@ -147,8 +147,8 @@ pub(super) async fn revoke(call: &Call, client_id: &str) -> Result<Reply, Refusa
     let client = named(call, client_id).await?;
     let (realm, user) = (&call.bearer.realm.realm.id, &call.bearer.user.user.id);
     call.core.revoke_consent(realm, user, &client.client.id).await?;
-    let scope = FenceScope::ClientAtUser(realm.clone(), user.clone(), client.client.id.clone());
-    call.core.sessions.end_before(scope, &[Kind::Online, Kind::Offline]).await?;
+    Box::pin(backchannel::end_client_at_user(&call.core, (&call.bearer.realm, &call.issuer), user, &client))
+        .await?;
     Ok(Reply::UncachedNothing)
 }
 

@@ -1,0 +1,50 @@
+//! Which applications are told that a session is theirs no more.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use http::Method;
+use keyraft_harness::{Agent, App};
+use serde_json::{Value, json};
+
+use crate::{
+    account::Asker,
+    keyraft,
+    shop::{Shop, claims},
+};
+
+/// Whom the logout tokens are for, once there are so many.
+async fn told(ear: &App, count: usize) -> Result<Vec<Value>> {
+    let begun = Instant::now();
+    while ear.told().len() < count {
+        ensure!(begun.elapsed() < Duration::from_secs(20), "nobody is told");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    ear.told().iter().map(|token| Ok(claims(token)?["aud"].clone())).collect()
+}
+
+fn heard_by(ear: &App) -> Value {
+    json!({ "attributes": { "backchannel.logout.url": format!("{}/backchannel-logout", ear.url) } })
+}
+
+#[tokio::test]
+async fn a_client_whose_consent_is_taken_back_is_told() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("told", json!({})).await?;
+    let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let shop = Shop::open_with(&realm, "shop", heard_by(&ear)).await?;
+    let asker = Asker::with(&shop, &shop.redeem(&shop.code(&mut agent, &alice).await?).await?)?;
+    for name in ["bank", "wiki"] {
+        let app = Shop::open_with(&realm, name, heard_by(&ear)).await?;
+        app.redeem(&app.code(&mut agent, &alice).await?).await?;
+        let consent = json!({ "grantedScopes": [] });
+        asker.ask(Method::PUT, &format!("/applications/{name}/consent"), Some(consent)).await?;
+    }
+
+    keyraft.admin(Method::DELETE, &realm.path(&format!("/users/{}/consents/bank", alice.id)), None).await?;
+    assert_eq!(told(&ear, 1).await?, ["bank"]);
+    asker.ask(Method::DELETE, "/applications/wiki/consent", None).await?;
+    assert_eq!(told(&ear, 2).await?, ["bank", "wiki"]);
+    Ok(())
+}
