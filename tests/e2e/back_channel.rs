@@ -48,3 +48,28 @@ async fn a_client_whose_consent_is_taken_back_is_told() -> Result<()> {
     assert_eq!(told(&ear, 2).await?, ["bank", "wiki"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_path_is_told_below_its_root_and_a_disabled_client_is_not() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("told", json!({})).await?;
+    let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let path =
+        json!({ "rootUrl": ear.url, "attributes": { "backchannel.logout.url": "/backchannel-logout" } });
+    let shop = Shop::open_with(&realm, "shop", path).await?;
+    let closed = Shop::open_with(&realm, "closed", heard_by(&ear)).await?;
+    let first = closed.redeem(&closed.code(&mut agent, &alice).await?).await?;
+    let off = json!({ "enabled": false });
+    keyraft.admin(Method::PUT, &realm.path(&format!("/clients/{}", closed.uuid)), Some(off)).await?;
+    let out = realm.endpoint("logout");
+
+    keyraft
+        .admin(Method::DELETE, &realm.path(&format!("/sessions/{}", first.text("session_state")?)), None)
+        .await?;
+    let second = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
+    agent.open(&format!("{out}?id_token_hint={}", second.text("id_token")?)).await?;
+
+    assert_eq!(told(&ear, 1).await?, ["shop"]);
+    Ok(())
+}

@@ -14,6 +14,7 @@ use keyraft_cluster::{
 use keyraft_core::{ClientView, Core, Error, RealmView, jobs::Job};
 use keyraft_crypto::random;
 use keyraft_model::{ClientUuid, DurationMs, UnixMs, UserId};
+use keyraft_wire::oauth::redirect_uri;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use crate::mappers::subject;
@@ -159,8 +160,16 @@ async fn listeners<'a>(
     listeners
 }
 
-fn address(client: &ClientView) -> Option<&str> {
-    client.client.attribute("backchannel.logout.url")
+/// Where a client is told. One that has a front channel as well is told here too: browsers keep cookies from frames.
+fn address(client: &ClientView) -> Option<String> {
+    let client = &client.client;
+    let url = client.attribute("backchannel.logout.url").filter(|_| client.enabled)?;
+    if !url.starts_with('/') {
+        return Some(url.to_owned());
+    }
+    // Never below the server's own name: a request's `Host` could choose where this is posted.
+    let root = client.root_url.as_deref().filter(|root| redirect_uri::origin(root).is_some())?;
+    Some(format!("{}{url}", root.trim_end_matches('/')))
 }
 
 /// One round of the job.
@@ -228,7 +237,7 @@ async fn tell(
 ) -> Result<(), Error> {
     let Some(url) = address(client) else { return Ok(()) };
     let token = logout_token(realm, client, notice, now)?;
-    let posted = core.outbound.post_form(url, &[("logout_token", token.as_str())]).await;
+    let posted = core.outbound.post_form(&url, &[("logout_token", token.as_str())]).await;
     posted.map(drop).map_err(|error| Error::Unavailable(Box::new(error)))
 }
 

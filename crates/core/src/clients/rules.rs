@@ -118,9 +118,9 @@ fn urls(client: &Client) -> Vec<Judged> {
         },
         url(&text(&client.base_url), "Base URL", true),
         url(&text(&client.admin_url), admin_url, true),
+        url(client.attribute("backchannel.logout.url").unwrap_or_default(), "Backchannel logout URL", true),
     ];
     let named = [
-        ("backchannel.logout.url", "Backchannel logout URL"),
         ("frontchannel.logout.url", "Front-channel logout URL"),
         ("policyUri", "Policy URL"),
         ("tosUri", "Terms of service URL"),
