@@ -219,3 +219,28 @@ async fn an_address_that_has_its_own_action_is_not_edited_with_the_profile() -> 
     assert_eq!(asker.ask(Method::GET, "/", None).await?.1["email"], "alice@example.com");
     Ok(())
 }
+
+#[tokio::test]
+async fn the_pages_take_the_account_client_and_its_roles() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if !keyraft.is_own() {
+        return Ok(()); // the original's pages are an application of their own
+    }
+    let realm = keyraft.realm("pages", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let (home, mut agent) = (format!("{}/account/", realm.issuer()), Agent::new(&keyraft));
+    shop.code(&mut agent, &alice).await?;
+    let elsewhere = shop.sign_in(&alice).await?;
+    let form = agent.open(&format!("{home}devices")).await?.form()?;
+    let found = keyraft.read(&realm.path("/clients?clientId=account")).await?;
+    let client = format!("/clients/{}", found[0]["id"].as_str().context("the client")?);
+
+    keyraft.admin(Method::DELETE, &realm.path(&format!("{client}/roles/manage-account")), None).await?;
+    assert_eq!((agent.open(&home).await?.status, agent.send(&form).await?.status), (200, 403));
+    assert_eq!(shop.refresh(elsewhere.text("refresh_token")?).await?.status, 200);
+    keyraft.admin(Method::DELETE, &realm.path(&format!("{client}/roles/view-profile")), None).await?;
+    assert_eq!(agent.open(&home).await?.status, 403);
+    keyraft.admin(Method::PUT, &realm.path(&client), Some(json!({ "enabled": false }))).await?;
+    assert_eq!(agent.open(&home).await?.status, 404);
+    Ok(())
+}

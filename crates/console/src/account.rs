@@ -23,6 +23,12 @@ use keyraft_web::{Query, RequestOrigin};
 
 pub use pages::{Bar, Device, DevicesPage, Fact, ProfilePage, State as FactState, Tab, WelcomePage};
 
+/// The client whose roles say what a person may do with his own account.
+const ACCOUNT: &str = "account";
+
+/// What is answered while that client is disabled.
+const SWITCHED_OFF: &str = "account management not enabled";
+
 /// The path of the devices below the account's.
 const DEVICES: &str = "/devices";
 

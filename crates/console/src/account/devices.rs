@@ -17,6 +17,7 @@ use keyraft_web::{
 
 use super::door::{Call, Visitor};
 use super::pages::{Device, DevicesPage};
+use super::rest::{MANAGES, READS_PROFILE};
 use super::{ALL_KINDS, DEVICES};
 
 /// More sessions than anybody can look at: the rest is ended by "Sign out all others".
@@ -32,7 +33,7 @@ pub(super) async fn show(
     headers: HeaderMap,
 ) -> Response {
     let call = Call { realm, query, origin, id, headers };
-    let visitor = match Visitor::enter(&oidc.core, &call, DEVICES).await {
+    let visitor = match Visitor::enter(&oidc.core, &call, DEVICES, READS_PROFILE).await {
         Ok(visitor) => visitor,
         Err(answer) => return *answer,
     };
@@ -52,7 +53,7 @@ pub(super) async fn sign_out(
     Form(form): Form,
 ) -> Response {
     let call = Call { realm, query: keyraft_web::Fields::default(), origin, id, headers };
-    let visitor = match Visitor::enter(&oidc.core, &call, DEVICES).await {
+    let visitor = match Visitor::enter(&oidc.core, &call, DEVICES, MANAGES).await {
         Ok(visitor) => visitor,
         Err(answer) => return *answer,
     };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode};
-use keyraft_core::{Core, Error, RealmView, UserRecord};
+use keyraft_core::{Core, Error, RealmView, UserRecord, authz};
 use keyraft_crypto::random;
 use keyraft_login::identity::{self, Identity};
 use keyraft_web::extract::{Locales, query_value};
@@ -12,6 +12,7 @@ use keyraft_web::pages::ErrorPage;
 use keyraft_web::{CookieJar, Fields, Frame, Messages, RequestId, RequestOrigin, csrf, failure, page};
 
 use super::pages::{Bar, Tab};
+use super::{ACCOUNT, SWITCHED_OFF};
 
 /// The client whose sign-in opens the account pages.
 const CLIENT: &str = "account-console";
@@ -36,8 +37,14 @@ pub(super) struct Visitor {
 }
 
 impl Visitor {
-    /// The person behind a request for the page `here` (empty, or `/devices`). The error is the answer.
-    pub(super) async fn enter(core: &Core, call: &Call, here: &str) -> Result<Self, Box<Response>> {
+    /// The person behind a request for the page `here` (empty, or `/devices`), who must hold one of these roles of
+    /// the client `account`. The error is the answer.
+    pub(super) async fn enter(
+        core: &Core,
+        call: &Call,
+        here: &str,
+        one_of: &[&str],
+    ) -> Result<Self, Box<Response>> {
         let unavailable = |error: &Error| {
             tracing::error!(%error, "an account page was not served");
             Box::new(failure::internal(&call.headers, Some(call.id)))
@@ -46,15 +53,19 @@ impl Visitor {
         let Some(realm) = realm else {
             return Err(Box::new(failure::no_page(&call.headers, Some(call.id), "Realm does not exist")));
         };
+        let account = core.client(&realm, ACCOUNT).await.map_err(|error| unavailable(&error))?;
+        let Some(account) = account.filter(|account| account.client.enabled) else {
+            return Err(Box::new(failure::no_page(&call.headers, Some(call.id), SWITCHED_OFF)));
+        };
         let t = Messages::for_locale(&realm.realm, &Locales::read(&call.headers, &call.query));
         let issuer = call.origin.issuer(&realm.realm);
         let cookies = CookieJar::read(&call.headers, &call.origin, &realm.realm);
         let found =
             identity::find(core, &realm, &issuer, &cookies).await.map_err(|error| unavailable(&error))?;
         let home = format!("{}/account", call.origin.realm_path(&realm.realm));
+        let refusal = Refusal { call, realm: &realm, t: &t, home: &home };
         let came_back = call.query.has("code") || call.query.has("error");
         let Some(identity) = found else {
-            let refusal = Refusal { call, realm: &realm, t: &t, home: &home };
             return Err(Box::new(match (came_back, call.query.get("error")) {
                 (false, _) => sign_in(&issuer, here),
                 (true, Some(_)) => refusal.page(StatusCode::FORBIDDEN, "accessDenied"),
@@ -67,9 +78,14 @@ impl Visitor {
         }
         let user = core.user(&realm, &identity.session.user).await.map_err(|error| unavailable(&error))?;
         let Some(user) = user.filter(|user| user.user.enabled) else {
-            let refusal = Refusal { call, realm: &realm, t: &t, home: &home };
             return Err(Box::new(refusal.page(StatusCode::FORBIDDEN, "accountDisabledMessage")));
         };
+        let may = authz::held_roles(&realm, &user).iter().any(|role| {
+            role.client.as_ref() == Some(&account.client.id) && one_of.contains(&role.name.as_str())
+        });
+        if !may {
+            return Err(Box::new(refusal.page(StatusCode::FORBIDDEN, "accessDenied")));
+        }
         let root = call.origin.root.clone();
         Ok(Self { realm, identity, user, t, root, home })
     }

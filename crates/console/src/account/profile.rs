@@ -10,7 +10,7 @@ use keyraft_web::{Messages, Page, Query, RequestId, RequestOrigin, accept};
 
 use super::door::{Call, Visitor};
 use super::pages::{Fact, ProfilePage, State as Sure};
-use super::rest::{self, Ask};
+use super::rest::{self, Ask, READS_PROFILE};
 
 /// `GET /realms/{realm}/account`: the page for people, the account API for machines.
 pub(super) async fn show(
@@ -27,7 +27,7 @@ pub(super) async fn show(
         return rest::serve(&oidc, ask).await;
     }
     let call = Call { realm, query, origin, id, headers };
-    let visitor = match Visitor::enter(&oidc.core, &call, "").await {
+    let visitor = match Visitor::enter(&oidc.core, &call, "", READS_PROFILE).await {
         Ok(visitor) => visitor,
         Err(answer) => return *answer,
     };

@@ -19,15 +19,14 @@ use keyraft_oidc::bearer::{self, Bearer, BearerError};
 use keyraft_web::{Fields, Locales, Messages, RequestOrigin};
 use serde_json::{Value, json};
 
-/// The client whose roles say what a person may do with his own account.
-const ACCOUNT: &str = "account";
+use super::{ACCOUNT, SWITCHED_OFF};
 
 /// Methods as preflights list them.
 const METHODS: &str = "HEAD, DELETE, POST, GET, OPTIONS, PUT";
 
 /// Who may, by roles of the client `account`; one of them is enough.
-const READS_PROFILE: &[&str] = &["manage-account", "view-profile"];
-const MANAGES: &[&str] = &["manage-account"];
+pub(super) const READS_PROFILE: &[&str] = &["manage-account", "view-profile"];
+pub(super) const MANAGES: &[&str] = &["manage-account"];
 const READS_APPLICATIONS: &[&str] = &["manage-account", "view-applications"];
 const READS_CONSENT: &[&str] = &["manage-account", "manage-consent", "view-consent"];
 const MANAGES_CONSENT: &[&str] = &["manage-account", "manage-consent"];
@@ -139,7 +138,7 @@ async fn enter(oidc: &Oidc, ask: Ask) -> Result<Call, Refusal> {
         return Err(unauthorized());
     }
     let account = oidc.core.client(&realm, ACCOUNT).await?.filter(|client| client.client.enabled);
-    let account = account.ok_or_else(Refusal::not_found)?;
+    let account = account.ok_or_else(|| Refusal::Plain(StatusCode::NOT_FOUND, SWITCHED_OFF.to_owned()))?;
     let asker = Asker {
         realm: bearer.realm.clone(),
         user: bearer.user.clone(),
