@@ -1,12 +1,15 @@
 //! What a person is asked before an application gets it.
 
-use anyhow::Result;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
 use http::Method;
 use keyraft_harness::{Agent, Realm};
 use serde_json::json;
 
 use crate::{
     keyraft,
+    login::try_password,
     shop::{Shop, parameter},
 };
 
@@ -67,5 +70,31 @@ async fn a_client_that_is_to_be_shown_itself_is_asked_about() -> Result<()> {
     let path = realm.path(&format!("/users/{}/consents/shop", alice.id));
     keyraft.admin(Method::DELETE, &path, None).await?;
     assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_page_of_consent_lasts_as_long_as_that_of_an_action() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if !keyraft.is_own() {
+        return Ok(()); // at the original each look at the page renews it, whatever the cookies
+    }
+    let realm = keyraft.realm("late", json!({ "accessCodeLifespanUserAction": 2 })).await?;
+    let shop = asking(&realm, "shop", &["basic", "profile"], json!({})).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let page = agent.open(&shop.authorize(&[])?).await?;
+    let shown = try_password(&mut agent, &page, "alice", &alice.password).await?;
+    let mut form = shown.form()?;
+    form.fields.push(("accept".into(), "yes".into()));
+
+    let begun = Instant::now();
+    while agent.clone().open(shown.url.as_str()).await?.form()?.has("code") {
+        ensure!(begun.elapsed() < Duration::from_secs(20), "the page never grows old");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    let late = agent.send(&form).await?;
+
+    assert!(late.form()?.has("password"), "{}", late.body);
+    assert_eq!(keyraft.read(&realm.path(&format!("/users/{}/consents", alice.id))).await?, json!([]));
     Ok(())
 }

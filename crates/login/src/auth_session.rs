@@ -132,7 +132,7 @@ pub struct Tab {
     pub link: Option<FollowedLink>,
     /// The mail that was sent for an action.
     pub mailed: Option<Mailed>,
-    /// When the page of the action that is due was shown last.
+    /// When the page of the action that is due, or of consent, was shown last.
     pub shown: Option<UnixMs>,
     /// The session that was recent enough for the action that is asked for: it stays so while the person types.
     pub recent: Option<String>,

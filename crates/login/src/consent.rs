@@ -12,6 +12,8 @@ use crate::{
     arrival::Submitted,
     journey::{Journey, Next},
     protocol::Refused,
+    required_action::{begin_anew, is_late},
+    view,
 };
 
 /// The name by which Keycloak addresses the consent page.
@@ -38,6 +40,13 @@ pub(crate) fn asked_for<'a>(journey: &'a Journey, user: &UserRecord) -> Vec<Aske
     consent_screen::asked_for(realm, client, user, realm.scopes_of(&journey.request.scopes))
 }
 
+/// The page, which lasts as long as that of an action.
+pub(crate) fn page(journey: &mut Journey, user: &UserRecord) -> Response {
+    journey.tab.shown = Some(journey.now);
+    journey.keep_tab();
+    view::consent(journey, user)
+}
+
 /// `POST /login-actions/consent`: the person's answer.
 pub(crate) async fn submit(Submitted { mut arrived, form }: Submitted) -> Response {
     let taken = take(&mut arrived.journey, &form).await;
@@ -45,7 +54,11 @@ pub(crate) async fn submit(Submitted { mut arrived, form }: Submitted) -> Respon
 }
 
 async fn take(journey: &mut Journey, form: &Fields) -> Result<Option<Response>, Error> {
-    let is_ours = journey.is_session_code(form.get("code"));
+    if is_late(journey) {
+        return begin_anew(journey).await;
+    }
+    // A page that has outlived its tab's cookie is of no known age.
+    let is_ours = journey.tab.shown.is_some() && journey.is_session_code(form.get("code"));
     if !is_ours || journey.step().await? != Ok(Next::Done) {
         return Ok(None);
     }

@@ -36,7 +36,7 @@ async fn page(journey: &mut Journey) -> Result<Option<Response>, Error> {
             Prepared::NotNeeded => Ok(None),
             Prepared::Answered(response) => Ok(Some(*response)),
         },
-        Ok(None) if consent::is_due(journey, &user).await? => Ok(Some(view::consent(journey, &user))),
+        Ok(None) if consent::is_due(journey, &user).await? => Ok(Some(consent::page(journey, &user))),
         _ => Ok(None),
     }
 }
@@ -69,12 +69,12 @@ async fn take(journey: &mut Journey, query: &Fields, form: &Fields) -> Result<Op
 }
 
 /// Whether the page stood open for longer than `accessCodeLifespanUserAction`: somebody else may sit before it by now.
-fn is_late(journey: &Journey) -> bool {
+pub(crate) fn is_late(journey: &Journey) -> bool {
     let lifespan = DurationMs::from_secs(journey.browser.realm.realm.access_code_lifespan_user_action.max(1));
     journey.tab.shown.is_some_and(|shown| journey.now.since(shown) > lifespan)
 }
 
-async fn begin_anew(journey: &mut Journey) -> Result<Option<Response>, Error> {
+pub(crate) async fn begin_anew(journey: &mut Journey) -> Result<Option<Response>, Error> {
     journey.enter_new_tab(Door::SignIn);
     Box::pin(journey.next_saying(Notice::Expired)).await.map(Some)
 }
