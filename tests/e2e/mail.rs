@@ -403,10 +403,21 @@ async fn a_link_does_no_more_than_was_mailed() -> Result<()> {
 
 #[tokio::test]
 async fn a_reset_that_asks_for_a_code_goes_on_to_the_new_password() -> Result<()> {
+    reset_with_a_code("reset-credential-email", "auth-otp-form").await
+}
+
+#[tokio::test]
+async fn a_code_that_stands_before_the_mail_is_asked_for_behind_the_link() -> Result<()> {
+    reset_with_a_code("auth-otp-form", "reset-credential-email").await
+}
+
+async fn reset_with_a_code(first: &str, second: &str) -> Result<()> {
     let keyraft = keyraft().await?;
+    if first == "auth-otp-form" && !keyraft.is_own() {
+        return Ok(()); // the original asks before it mails
+    }
     let mailbox = Mailbox::start().await?;
-    let steps =
-        ["reset-credentials-choose-user", "reset-credential-email", "auth-otp-form", "reset-password"];
+    let steps = ["reset-credentials-choose-user", first, second, "reset-password"];
     let settings = json!({
         "smtpServer": mailbox.settings(), "resetPasswordAllowed": true, "resetCredentialsFlow": "careful",
         "authenticationFlows": [flow("careful", true, steps.map(|name| step(name, "REQUIRED")).into())],
@@ -417,6 +428,10 @@ async fn a_reset_that_asks_for_a_code_goes_on_to_the_new_password() -> Result<()
     forget(&mut agent, &shop, "alice").await?;
 
     let mut form = agent.open(&mailbox.get(0).await?.link()?).await?.form()?;
+    let around = form.action.as_str().replace("/authenticate?", "/required-action?");
+    assert!(!agent.clone().open(&around).await?.body.contains("password-new"));
+    form.fill("otp", "wrong");
+    let mut form = agent.send(&form).await?.form()?;
     form.fill("otp", &code_now(&alice.otp_secret));
     let page = agent.send(&form).await?;
     let done = choose(&mut agent, &page, "alice likes the sea").await?;

@@ -25,6 +25,7 @@ use keyraft_model::{Credential, UnixMs, UserId};
 use crate::{
     actions,
     auth_session::{Door, FollowedLink, Place, Tab, TabPlace},
+    authenticate::prove,
     authenticator::Authenticator,
     consent,
     flow::Refusal,
@@ -210,6 +211,9 @@ impl Journey {
         }
         match self.step().await? {
             Err(refusal) => Ok(self.refuse(&refusal).await),
+            Ok(Next::Ask(execution, Authenticator::ResetEmail)) if self.has_read_mail() => {
+                Box::pin(self.pass_mail(&execution)).await
+            }
             Ok(Next::Ask(execution, authenticator)) => {
                 if self.request.silent {
                     return Ok(self.tell(Refused::LoginRequired).await);
@@ -219,6 +223,25 @@ impl Journey {
             // Boxed: who is shown a page carries none of it along.
             Ok(Next::Done) => Box::pin(self.after_flow()).await,
         }
+    }
+
+    /// Whether this tab came by a link for a forgotten password that was mailed to its user.
+    fn has_read_mail(&self) -> bool {
+        let (Some(link), Some(user)) = (&self.tab.link, &self.user) else { return false };
+        self.tab.door == Door::ResetCredentials
+            && self.tab.user.is_some()
+            && user.user.email.as_ref() == Some(&link.email)
+    }
+
+    /// What the flow asks before its mail was asked behind the link, and is proven: now the link counts.
+    async fn pass_mail(&mut self, execution: &str) -> Result<Response, Error> {
+        let user = self.user.clone();
+        prove(self, execution, user.as_ref(), "").await?;
+        match self.owed() {
+            Ok(owed) => self.tab.owed = owed,
+            Err(refusal) => return Ok(self.refuse(&refusal).await),
+        }
+        self.next().await
     }
 
     async fn after_flow(&mut self) -> Result<Response, Error> {

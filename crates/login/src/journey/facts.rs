@@ -121,6 +121,10 @@ impl Facts for PersonFacts<'_> {
 
     fn sets_up(&self, authenticator: Authenticator) -> Option<Action> {
         let action = (authenticator == Authenticator::OtpForm).then_some(Action::ConfigureTotp)?;
+        // The way to a reset's mail is walked for nobody; the code is asked for behind the link.
+        if self.journey.tab.door == Door::ResetCredentials && self.journey.user.is_none() {
+            return Some(action);
+        }
         let known = &self.journey.browser.realm.required_actions;
         known.iter().any(|known| known.enabled && known.alias == action.alias()).then_some(action)
     }
