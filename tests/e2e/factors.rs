@@ -1,7 +1,7 @@
 //! Ways of signing in beyond name and password on one page.
 
 use anyhow::Result;
-use keyraft_harness::{Agent, Answer, Keyraft, base32, code_at};
+use keyraft_harness::{Agent, Answer, Keyraft, base32, code_at, code_now};
 use serde_json::json;
 
 use crate::{
@@ -107,5 +107,37 @@ async fn the_name_comes_first_and_then_the_password() -> Result<()> {
     assert!(form.has("password"), "{}", again.body);
     form.fill("password", &alice.password);
     assert!(parameter(&agent.send(&form).await?.url, "code").is_ok());
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_name_that_nobody_has_is_asked_for_a_code_like_any_other() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if !keyraft.is_own() {
+        return Ok(()); // the original says that the name is unknown
+    }
+    for requirement in ["REQUIRED", "ALTERNATIVE"] {
+        let flows = [
+            flow("named", true, vec![step("auth-username-form", "REQUIRED"), part("code", "REQUIRED")]),
+            flow("code", false, vec![step("auth-otp-form", requirement)]),
+        ];
+        let settings = json!({ "authenticationFlows": flows, "browserFlow": "named" });
+        let realm = keyraft.realm(&requirement.to_lowercase(), settings).await?;
+        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+        let mut seen = Vec::new();
+
+        for name in ["alice", "alike"] {
+            let mut agent = Agent::new(&keyraft);
+            let page = agent.open(&shop.authorize(&[])?).await?;
+            let asked = try_password(&mut agent, &page, name, "").await?;
+            let wrong = agent.send(&asked.form()?).await?;
+            let mut form = wrong.form()?;
+            form.fill("otp", &code_now(&alice.otp_secret));
+            assert_eq!(parameter(&agent.send(&form).await?.url, "code").is_ok(), name == "alice");
+            seen.push([asked, wrong].map(|page| (page.status, page.body.len())));
+        }
+
+        assert_eq!(seen[0], seen[1], "{requirement}");
+    }
     Ok(())
 }

@@ -4,7 +4,12 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, UserRecord, proof::Proof};
+use keyraft_cluster::command::AttemptOutcome;
+use keyraft_core::{
+    Error, UserRecord,
+    attempts::{self, Admission},
+    proof::Proof,
+};
 use keyraft_crypto::Secret;
 use keyraft_model::FlowId;
 use keyraft_web::{Fields, page::redirect};
@@ -199,7 +204,7 @@ async fn one_time_code(
     execution: &str,
     form: &Fields,
 ) -> Result<Option<Response>, Error> {
-    let Some(user) = journey.user.clone() else { return Ok(None) };
+    let Some(user) = journey.user.clone() else { return code_of_nobody(journey, execution).await.map(Some) };
     let code = form.get("otp").or_else(|| form.get("totp")).unwrap_or_default();
     let chosen = form.filled("selectedCredentialId");
     let ip = journey.browser.origin.client_ip.to_string();
@@ -223,6 +228,16 @@ async fn one_time_code(
     }
     journey.event("LOGIN_ERROR", Some("invalid_user_credentials"), &[]);
     journey.page(execution, Authenticator::OtpForm, Notice::WrongCode).await.map(Some)
+}
+
+/// For a name that nobody has every code is wrong, and takes the time of being counted.
+async fn code_of_nobody(journey: &mut Journey, execution: &str) -> Result<Response, Error> {
+    let (sessions, realm) = (&journey.core().sessions, &journey.browser.realm.realm);
+    if let Admission::Allowed(reservation) = attempts::reserve(sessions, realm, None).await? {
+        attempts::settle(sessions, reservation, AttemptOutcome::Failure { secondary: true }, "").await?;
+    }
+    journey.event("LOGIN_ERROR", Some("user_not_found"), &[]);
+    journey.page(execution, Authenticator::OtpForm, Notice::WrongCode).await
 }
 
 pub(crate) async fn find(journey: &Journey, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {

@@ -206,13 +206,18 @@ impl Form<'_> {
     fn code(self, journey: &Journey) -> Response {
         let stored = journey.credentials.as_deref().unwrap_or_default();
         let of_kind = stored.iter().filter(|credential| credential.kind == "otp").enumerate();
-        let credentials: Vec<_> = of_kind
+        let mut credentials: Vec<_> = of_kind
             .map(|(index, credential)| CodeCredential {
                 id: credential.id.as_str(),
                 label: credential.user_label.as_deref().filter(|label| !label.is_empty()).unwrap_or("#"),
                 chosen: index == 0,
             })
             .collect();
+        // To who has only typed a name, the id of a device would tell that somebody has that name.
+        let is_stranger = journey.identity.is_none() && journey.tab.proven.values().all(String::is_empty);
+        if is_stranger && credentials.len() <= 1 {
+            credentials = vec![CodeCredential { id: "", label: "", chosen: true }];
+        }
         let page = CodePage {
             t: self.t,
             frame: self.frame,

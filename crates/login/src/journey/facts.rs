@@ -25,6 +25,8 @@ pub(super) struct PersonFacts<'a> {
     journey: &'a Journey,
     levels: Levels,
     missed: Cell<bool>,
+    /// Whether a name that nobody has is led on as if it had codes.
+    feigns_codes: bool,
 }
 
 impl<'a> PersonFacts<'a> {
@@ -35,9 +37,13 @@ impl<'a> PersonFacts<'a> {
             reached: counts.map(reached_in).unwrap_or_default(),
             now_secs: journey.now.secs(),
         };
-        let mut facts = Self { journey, levels, missed: Cell::new(false) };
+        let mut facts = Self { journey, levels, missed: Cell::new(false), feigns_codes: false };
         facts.levels.asked = facts.levels.asked.max(facts.level_of_action());
         facts
+    }
+
+    pub(super) fn feigning_codes(journey: &'a Journey) -> Self {
+        Self { feigns_codes: true, ..Self::new(journey) }
     }
 
     /// The level that the action needs which the application asks for.
@@ -112,7 +118,7 @@ impl Facts for PersonFacts<'_> {
             return credentials.iter().any(|credential| credential.kind == kind);
         }
         self.missed.set(self.journey.user.is_some());
-        false
+        self.feigns_codes && kind == "otp"
     }
 
     fn is_passively_proven(&self, authenticator: Authenticator) -> bool {
@@ -121,9 +127,9 @@ impl Facts for PersonFacts<'_> {
 
     fn sets_up(&self, authenticator: Authenticator) -> Option<Action> {
         let action = (authenticator == Authenticator::OtpForm).then_some(Action::ConfigureTotp)?;
-        // The way to a reset's mail is walked for nobody; the code is asked for behind the link.
-        if self.journey.tab.door == Door::ResetCredentials && self.journey.user.is_none() {
-            return Some(action);
+        if self.journey.user.is_none() {
+            // The way to a reset's mail is walked for nobody; the code is asked for behind the link.
+            return (self.journey.tab.door == Door::ResetCredentials).then_some(action);
         }
         let known = &self.journey.browser.realm.required_actions;
         known.iter().any(|known| known.enabled && known.alias == action.alias()).then_some(action)

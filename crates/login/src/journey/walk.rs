@@ -29,7 +29,13 @@ impl Journey {
     fn walk(&self, alias: &str) -> (Result<Next, Refusal>, bool) {
         let facts = facts::PersonFacts::new(self);
         let flows = Flows::new(&self.browser.realm.flows, &self.browser.realm.configs);
-        let next = flow::next(flows, alias, &self.tab.progress(), &facts).map(|step| match step {
+        let progress = self.tab.progress();
+        let mut next = flow::next(flows, alias, &progress, &facts);
+        // A name that nobody has must not be turned away where others are asked for a code.
+        if self.tab.door == Door::SignIn && self.user.is_none() && !matches!(next, Ok(Step::Ask(..))) {
+            next = flow::next(flows, alias, &progress, &facts::PersonFacts::feigning_codes(self));
+        }
+        let next = next.map(|step| match step {
             Step::Ask(execution, authenticator) => Next::Ask(execution.id.to_string(), authenticator),
             Step::Done => Next::Done,
         });
