@@ -244,3 +244,63 @@ async fn the_pages_take_the_account_client_and_its_roles() -> Result<()> {
     assert_eq!(agent.open(&home).await?.status, 404);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_script_of_the_application_reads_why_it_is_refused() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("script", json!({})).await?;
+    let shop = Shop::open_with(&realm, "shop", json!({ "webOrigins": ["http://shop.test"] })).await?;
+    realm.person("alice").await?;
+    let alice = asker(&shop, "alice").await?;
+
+    let request =
+        keyraft.http().post(&alice.base).bearer_auth(&alice.token).json(&json!({ "email": "none" }));
+    let answer = request.header("origin", "http://shop.test").send().await?;
+
+    assert_eq!(answer.status(), 400);
+    assert_eq!(answer.headers()["access-control-allow-origin"], "http://shop.test");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_profile_may_say_enabled_to_no_effect() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("enabled", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let asker = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
+    let mut profile = asker.ask(Method::GET, "/", None).await?.1;
+    profile["enabled"] = json!(false);
+
+    assert_eq!(asker.ask(Method::POST, "/", Some(profile)).await?.0, 204);
+    assert_eq!(asker.ask(Method::GET, "/", None).await?.0, 200);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_application_may_be_shown_to_who_never_used_it() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("shown", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    realm.client("wiki", json!({ "alwaysDisplayInConsole": true })).await?;
+    let asker = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
+
+    let listed = asker.ask(Method::GET, "/applications", None).await?.1.to_string();
+
+    assert!(listed.contains("wiki") && !listed.contains("admin-cli"), "{listed}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn links_into_the_console_lead_to_a_page() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("links", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let accept = [(http::header::ACCEPT, "text/html".parse()?)];
+    let mut agent = Agent::new(&keyraft).saying(accept.into_iter().collect());
+    shop.code(&mut agent, &alice).await?;
+
+    for page in ["applications", "account-security/signing-in", "account-security/device-activity"] {
+        assert_eq!(agent.open(&format!("{}/account/{page}", realm.issuer())).await?.status, 200, "{page}");
+    }
+    Ok(())
+}

@@ -16,10 +16,10 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use axum::routing::{any, get};
-use http::{HeaderMap, Method};
+use http::{HeaderMap, Method, StatusCode, header};
 use keyraft_cluster::session::Kind;
 use keyraft_oidc::Oidc;
-use keyraft_web::{Query, RequestOrigin};
+use keyraft_web::{Query, RequestOrigin, accept, page};
 
 pub use pages::{Bar, Device, DevicesPage, Fact, ProfilePage, State as FactState, Tab, WelcomePage};
 
@@ -71,5 +71,15 @@ async fn ask(
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
+    // Applications link to pages of Keycloak's console; those lead to the nearest of ours.
+    let is_link =
+        method == Method::GET && accept::names_html(&headers) && !headers.contains_key(header::AUTHORIZATION);
+    if is_link && let Ok(Some(realm)) = oidc.core.realm(&realm).await {
+        let here = if rest == "account-security/device-activity" { DEVICES } else { "/" };
+        return page::redirect(
+            StatusCode::FOUND,
+            &format!("{}/account{here}", origin.realm_path(&realm.realm)),
+        );
+    }
     rest::serve(&oidc, rest::Ask { realm, rest, method, query, origin, headers, body }).await
 }

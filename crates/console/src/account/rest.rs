@@ -103,13 +103,9 @@ pub(super) async fn serve(oidc: &Oidc, ask: Ask) -> Response {
         return bearer::preflight(&ask.headers, METHODS);
     }
     let origin = bearer::foreign_origin(&ask.origin, &ask.headers).cloned();
-    let answered = match enter(oidc, ask).await {
-        Ok(call) => route(&call).await,
-        Err(refusal) => Err(refusal),
-    };
-    let mut response = match answered {
-        Ok(reply) => respond(reply),
-        // Scripts of other origins read refusals of nobody.
+    let mut response = match enter(oidc, ask).await {
+        Ok(call) => route(&call).await.map_or_else(refuse, respond),
+        // Only a token that counts says which origins may read the answer.
         Err(refusal) => return refuse(refusal),
     };
     if let Some(origin) = origin {

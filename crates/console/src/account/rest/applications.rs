@@ -13,7 +13,8 @@ use serde_json::{Map, Value, json};
 use super::{Call, MANAGES_CONSENT, READS_APPLICATIONS, READS_CONSENT, Refusal, Reply};
 use crate::account::ALL_KINDS;
 
-/// `GET /applications`: those that he is signed in to, holds offline tokens of, or allowed something.
+/// `GET /applications`: those that he is signed in to, holds offline tokens of, or allowed something, and those
+/// that everybody is shown.
 pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     call.require(READS_APPLICATIONS)?;
     let (realm, user) = (&call.bearer.realm.realm.id, &call.bearer.user.user.id);
@@ -25,7 +26,9 @@ pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     let (online, offline) = (of_kind(Kind::Online), of_kind(Kind::Offline));
     let given = call.core.list_consents(realm, user).await?;
     let consented = given.iter().map(|consent| consent.client.clone());
-    let all: BTreeSet<ClientUuid> = consented.chain(online.iter().chain(&offline).cloned()).collect();
+    let mut all: BTreeSet<ClientUuid> = consented.chain(online.iter().chain(&offline).cloned()).collect();
+    let clients = call.core.list_clients(&call.bearer.realm, None, 0, None).await?;
+    all.extend(clients.into_iter().filter(|client| client.always_display_in_console).map(|client| client.id));
     let wanted = call.ask.query.filled("name").map(str::to_lowercase);
     let mut shown = Vec::new();
     for id in all {

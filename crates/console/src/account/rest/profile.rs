@@ -23,7 +23,7 @@ const MEMBERS: [&str; 9] = [
     "emailVerified",
     "attributes",
     "userProfileMetadata",
-    "totp",
+    "enabled",
 ];
 
 /// `GET /`.
