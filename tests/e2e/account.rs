@@ -1,6 +1,8 @@
 //! The account API: what an application may ask about the person who signed in to it.
 
-use anyhow::{Context as _, Result};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
 use http::Method;
 use keyraft_harness::{Agent, Keyraft, Person};
 use serde_json::{Value, json};
@@ -301,6 +303,38 @@ async fn links_into_the_console_lead_to_a_page() -> Result<()> {
 
     for page in ["applications", "account-security/signing-in", "account-security/device-activity"] {
         assert_eq!(agent.open(&format!("{}/account/{page}", realm.issuer())).await?.status, 200, "{page}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn what_a_person_changes_of_his_account_is_recorded() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("recorded", json!({ "eventsEnabled": true })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let asker = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
+    let profile = json!({ "username": "alice", "email": "a@example.com", "firstName": "A", "lastName": "B" });
+
+    asker.ask(Method::POST, "/", Some(profile)).await?;
+    asker.remove_codes().await?;
+    for method in [Method::POST, Method::PUT, Method::DELETE] {
+        asker.ask(method, "/applications/shop/consent", Some(json!({ "grantedScopes": [] }))).await?;
+    }
+
+    let begun = Instant::now();
+    for (kind, detail, text) in [
+        ("UPDATE_PROFILE", "previous_email", "alice@example.com"),
+        ("REMOVE_TOTP", "credential_type", "otp"),
+        ("REMOVE_CREDENTIAL", "credential_type", "otp"),
+        ("GRANT_CONSENT", "granted_client", "shop"),
+        ("UPDATE_CONSENT", "granted_client", "shop"),
+        ("REVOKE_GRANT", "revoked_client", "shop"),
+    ] {
+        let path = realm.path(&format!("/events?client=account&type={kind}"));
+        while keyraft.read(&path).await?[0]["details"][detail] != text {
+            ensure!(begun.elapsed() < Duration::from_secs(20), "no {kind} with {detail}");
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
     }
     Ok(())
 }

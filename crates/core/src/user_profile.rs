@@ -5,6 +5,7 @@
 //! edit keeps its stored value, what breaks a rule is reported with Keycloak's message keys and parameters, in
 //! Keycloak's order.
 
+mod changes;
 mod config;
 mod email;
 mod metadata;
@@ -16,6 +17,7 @@ use keyraft_model::{Component, MultiAttributes, Rest, User, component::USER_PROF
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+pub use changes::changes;
 pub use email::is_email;
 
 /// A realm's user profile, as Keycloak's `UPConfig`.

@@ -14,6 +14,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use keyraft_core::authority::Asker;
 use keyraft_core::{Core, Error};
+use keyraft_model::Event;
 use keyraft_oidc::Oidc;
 use keyraft_oidc::bearer::{self, Bearer, BearerError};
 use keyraft_web::{Fields, Locales, Messages, RequestOrigin};
@@ -90,6 +91,19 @@ impl Refusal {
 }
 
 impl Call {
+    /// Records what the person did. The event's client is `account`, as in Keycloak.
+    fn event(&self, kind: &str, details: &[(&str, &str)]) {
+        self.core.events.emit(&Event {
+            kind: kind.to_owned(),
+            realm_id: self.bearer.realm.realm.id.clone(),
+            client_id: Some(ACCOUNT.to_owned()),
+            user_id: Some(self.bearer.user.user.id.to_string()),
+            ip_address: Some(self.ask.origin.client_ip.to_string()),
+            details: details.iter().map(|&(name, text)| (name.to_owned(), text.to_owned())).collect(),
+            ..Event::default()
+        });
+    }
+
     /// Refuses who holds none of these roles.
     fn require(&self, one_of: &[&str]) -> Result<(), Refusal> {
         let may = self.roles.iter().any(|role| one_of.contains(&role.as_str()));

@@ -47,7 +47,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
     let scopes = journey.scope_names();
     let faults = match journey.core().update_own_profile(&realm, &user.user.id, &scopes, given).await {
         Ok(()) => {
-            let changes = changes(&user_profile::values_of(&user.user), &shown);
+            let changes = user_profile::changes(&user_profile::values_of(&user.user), &shown);
             let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
             let told = [("context", ACTION), ("custom_required_action", ACTION)];
             journey.event("UPDATE_PROFILE", None, &told.into_iter().chain(changes).collect::<Vec<_>>());
@@ -62,22 +62,6 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
 }
 
 const ACTION: &str = "UPDATE_PROFILE";
-
-/// What the event says of a change: names and address before and after, where they differ.
-fn changes(before: &MultiAttributes, after: &MultiAttributes) -> Vec<(String, String)> {
-    let first = |values: &MultiAttributes, name: &str| {
-        values.get(name).and_then(|values| values.first()).cloned().unwrap_or_default()
-    };
-    let mut told = Vec::new();
-    for (name, called) in [("email", "email"), ("firstName", "first_name"), ("lastName", "last_name")] {
-        let (before, after) = (first(before, name), first(after, name));
-        if before != after {
-            told.push((format!("previous_{called}"), before));
-            told.push((format!("updated_{called}"), after));
-        }
-    }
-    told
-}
 
 /// What a form means: what it did not carry stays as it is stored, what is not in the profile is not taken from it.
 fn typed(profile: &UserProfile, stored: &MultiAttributes, form: &Fields) -> MultiAttributes {

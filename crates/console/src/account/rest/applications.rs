@@ -135,10 +135,13 @@ pub(super) async fn grant(call: &Call, client_id: &str) -> Result<Reply, Refusal
     let (realm, user) = (&call.bearer.realm.realm.id, &call.bearer.user.user.id);
     let now = call.core.sessions.view().await?.now();
     let before = call.core.consent(realm, user, &client.client.id).await?;
+    let kind = if before.is_some() { "UPDATE_CONSENT" } else { "GRANT_CONSENT" };
     if before.is_some_and(|before| before.scopes.iter().any(|scope| !scopes.contains(scope))) {
         call.core.revoke_consent(realm, user, &client.client.id).await?;
     }
     call.core.give_consent(realm, user, &client.client.id, &scopes, now).await?;
+    let names: Vec<_> = call.bearer.realm.scopes_of(&scopes).map(|scope| scope.name.as_str()).collect();
+    call.event(kind, &[("granted_client", client_id), ("scope", &names.join(" "))]);
     let consent = call.core.consent(realm, user, &client.client.id).await?;
     let consent = consent.ok_or_else(|| Error::Internal("a consent that was given is gone".into()))?;
     Ok(Reply::UncachedJson(described(call, &consent)))
@@ -152,6 +155,7 @@ pub(super) async fn revoke(call: &Call, client_id: &str) -> Result<Reply, Refusa
     call.core.revoke_consent(realm, user, &client.client.id).await?;
     Box::pin(backchannel::end_client_at_user(&call.core, (&call.bearer.realm, &call.issuer), user, &client))
         .await?;
+    call.event("REVOKE_GRANT", &[("revoked_client", client_id)]);
     Ok(Reply::UncachedNothing)
 }
 

@@ -134,6 +134,12 @@ pub(super) async fn remove(call: &Call, id: &str) -> Result<Reply, Refusal> {
         return Err(Refusal::Plain(StatusCode::FORBIDDEN, sentence));
     }
     call.core.delete_credential(&call.bearer.realm, &call.bearer.user.user.id, &found.id).await?;
+    let mut told = vec![("credential_type", found.kind.as_str()), ("selected_credential_id", id)];
+    told.extend(found.user_label.as_deref().map(|label| ("credential_user_label", label)));
+    if found.kind == "otp" {
+        call.event("REMOVE_TOTP", &told);
+    }
+    call.event("REMOVE_CREDENTIAL", &told);
     Ok(Reply::Nothing)
 }
 

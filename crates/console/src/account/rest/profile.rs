@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_core::user_profile::{self, Change, Editor, Fault, UserProfile};
-use keyraft_model::{Event, Group, MultiAttributes, Role};
+use keyraft_model::{Group, MultiAttributes, Role};
 use serde_json::{Map, Value, json};
 
 use super::{Call, MANAGES, READS_GROUPS, READS_PROFILE, Refusal, Reply};
@@ -95,7 +95,8 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
         email_as_username: realm.realm.registration_email_as_username,
         scopes: &call.bearer.scopes,
     };
-    let mut faults = as_told_to_owner(profile.check(&change).err().unwrap_or_default());
+    let checked = profile.check(&change);
+    let mut faults = as_told_to_owner(checked.as_ref().err().cloned().unwrap_or_default());
     // A login may ask for a first address; a token may not give one.
     if !profile.is_email_fixed(&stored) && profile.is_email_fixed(&wanted) {
         faults.push(fault("email", "error-user-attribute-read-only"));
@@ -125,15 +126,9 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
         }
         Err(error) => return Err(error.into()),
     }
-    call.core.events.emit(&Event {
-        time: call.core.sessions.view().await?.now(),
-        kind: "UPDATE_PROFILE".into(),
-        realm_id: realm.realm.id.clone(),
-        client_id: Some(call.bearer.client.client.client_id.clone()),
-        user_id: Some(user.id.to_string()),
-        ip_address: Some(call.ask.origin.client_ip.to_string()),
-        ..Event::default()
-    });
+    let changes = user_profile::changes(&stored, &checked.unwrap_or_default());
+    let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
+    call.event("UPDATE_PROFILE", &changes.chain([("context", "ACCOUNT")]).collect::<Vec<_>>());
     Ok(Reply::Nothing)
 }
 

@@ -1,0 +1,19 @@
+//! What events say of a profile that changed.
+
+use keyraft_model::MultiAttributes;
+
+/// What the event says of a change: names and address before and after, where they differ.
+pub fn changes(before: &MultiAttributes, after: &MultiAttributes) -> Vec<(String, String)> {
+    let first = |values: &MultiAttributes, name: &str| {
+        values.get(name).and_then(|values| values.first()).cloned().unwrap_or_default()
+    };
+    let mut told = Vec::new();
+    for (name, called) in [("email", "email"), ("firstName", "first_name"), ("lastName", "last_name")] {
+        let (before, after) = (first(before, name), first(after, name));
+        if before != after {
+            told.push((format!("previous_{called}"), before));
+            told.push((format!("updated_{called}"), after));
+        }
+    }
+    told
+}
