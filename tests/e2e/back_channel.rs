@@ -73,3 +73,31 @@ async fn a_path_is_told_below_its_root_and_a_disabled_client_is_not() -> Result<
     assert_eq!(told(&ear, 1).await?, ["shop"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn applications_that_hang_keep_no_other_waiting() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("hanging", json!({})).await?;
+    let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
+    let other =
+        Shop::open_with(&realm, "shop", heard_by(&ear)).await?.sign_in(&realm.person("bob").await?).await?;
+    let (silent, mut agent) = (tokio::net::TcpListener::bind("127.0.0.1:0").await?, Agent::new(&keyraft));
+    let hangs =
+        json!({ "attributes": { "backchannel.logout.url": format!("http://{}/", silent.local_addr()?) } });
+    // One after the other they take longer than anybody waits here.
+    for number in 0..6 {
+        Shop::open_with(&realm, &format!("silent-{number}"), hangs.clone())
+            .await?
+            .code(&mut agent, &alice)
+            .await?;
+    }
+    keyraft.admin(Method::POST, &realm.path(&format!("/users/{}/logout", alice.id)), None).await?;
+    let _first = tokio::time::timeout(Duration::from_secs(20), silent.accept()).await??;
+
+    keyraft
+        .admin(Method::DELETE, &realm.path(&format!("/sessions/{}", other.text("session_state")?)), None)
+        .await?;
+
+    assert_eq!(told(&ear, 1).await?, ["shop"]);
+    Ok(())
+}

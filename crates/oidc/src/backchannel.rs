@@ -16,6 +16,7 @@ use keyraft_crypto::random;
 use keyraft_model::{ClientUuid, DurationMs, UnixMs, UserId};
 use keyraft_wire::oauth::redirect_uri;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
+use tokio::task::JoinSet;
 
 use crate::mappers::subject;
 use crate::tokens::{Use, sign};
@@ -24,10 +25,12 @@ use crate::tokens::{Use, sign};
 const LIFESPAN: DurationMs = DurationMs::from_secs(120);
 /// How often it is looked whether there is somebody to tell; where a session was ended it is looked at once.
 const EVERY: Duration = Duration::from_secs(1);
-/// Notices taken at a time; all of them are delivered before they count as given back.
-const AT_ONCE: u32 = 32;
-/// Posts that run at the same time. With a deadline of 5 s each, a notice's applications are through in time.
-const POSTS: usize = 16;
+/// Notices that are being delivered at the same time.
+const AT_ONCE: usize = 64;
+/// Applications of one notice that are told at the same time. With a deadline of 5 s each, they are through in time.
+const POSTS: usize = 8;
+/// How long new notices wait while only slow ones are being delivered.
+const MEANWHILE: Duration = Duration::from_millis(100);
 /// How long taken notices are left to whoever took them.
 const HELD: DurationMs = DurationMs::from_secs(60);
 /// The pause after the first failure; it doubles with each, up to the longest.
@@ -172,21 +175,35 @@ fn address(client: &ClientView) -> Option<String> {
     Some(format!("{}{url}", root.trim_end_matches('/')))
 }
 
-/// One round of the job.
+/// One round of the job. No notice waits for the end of another: an application that hangs keeps only its own waiting.
 async fn deliver(core: Core) -> Result<(), Error> {
+    let mut telling = JoinSet::new();
     loop {
-        let notices = core.sessions.take_notices(AT_ONCE, HELD).await?;
-        if notices.is_empty() {
-            return Ok(());
+        let begun = begin(&core, &mut telling).await;
+        if telling.is_empty() {
+            return begun;
         }
-        let now = core.sessions.view().await?.now();
-        let telling = notices.into_iter().map(|notice| {
-            let core = core.clone();
-            async move { (notice.id, tell_all(&core, &notice, now).await) }
-        });
-        let settled = futures::stream::iter(telling).buffer_unordered(POSTS).collect().await;
-        core.sessions.settle_notices(settled).await?;
+        if let Ok(first) = tokio::time::timeout(MEANWHILE, telling.join_next()).await {
+            let ended = first.into_iter().chain(std::iter::from_fn(|| telling.try_join_next()));
+            let settled = ended.flatten().collect();
+            core.sessions.settle_notices(settled).await?;
+        }
     }
+}
+
+/// Begins to deliver what is due, as far as there is room.
+async fn begin(core: &Core, telling: &mut JoinSet<(u64, Settled)>) -> Result<(), Error> {
+    let Ok(room @ 1..) = u32::try_from(AT_ONCE.saturating_sub(telling.len())) else { return Ok(()) };
+    let notices = core.sessions.take_notices(room, HELD).await?;
+    if notices.is_empty() {
+        return Ok(());
+    }
+    let now = core.sessions.view().await?.now();
+    for notice in notices {
+        let core = core.clone();
+        telling.spawn(async move { (notice.id, tell_all(&core, &notice, now).await) });
+    }
+    Ok(())
 }
 
 /// Tells the applications of one notice, and says who is left.
@@ -199,19 +216,19 @@ async fn tell_all(core: &Core, notice: &Notice, now: UnixMs) -> Settled {
             return again(notice, notice.clients.clone());
         }
     };
-    let mut left = Vec::new();
-    for id in &notice.clients {
-        let told = match core.client_by_id(&realm, id).await {
-            Ok(Some(client)) => tell(core, &realm, &client, notice, now).await,
+    let realm = &*realm;
+    let posts = futures::stream::iter(notice.clients.clone()).map(|id| async move {
+        let told = match core.client_by_id(realm, &id).await {
+            Ok(Some(client)) => tell(core, realm, &client, notice, now).await,
             // Deleted meanwhile.
             Ok(None) => Ok(()),
             Err(error) => Err(error),
         };
-        if let Err(error) = told {
-            tracing::warn!(%error, client = %id, tries = notice.attempts, "an application was not told yet that a session ended");
-            left.push(id.clone());
-        }
-    }
+        let error = told.err()?;
+        tracing::warn!(%error, client = %id, tries = notice.attempts, "an application was not told yet that a session ended");
+        Some(id)
+    });
+    let left: Vec<_> = posts.buffer_unordered(POSTS).filter_map(std::future::ready).collect().await;
     if left.is_empty() { Settled::Delivered } else { again(notice, left) }
 }
 
