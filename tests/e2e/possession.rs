@@ -227,7 +227,7 @@ async fn the_time_of_a_proof_may_have_a_fraction() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_admin_api_serves_the_holder_of_a_bound_token() -> Result<()> {
+async fn the_admin_and_account_apis_serve_the_holder_of_a_bound_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("possession", json!({})).await?;
     Shop::open(&realm, "shop").await?;
@@ -245,6 +245,13 @@ async fn the_admin_api_serves_the_holder_of_a_bound_token() -> Result<()> {
     let hash = URL_SAFE_NO_PAD.encode(digest(&SHA256, token.as_bytes()));
     let here = json!({ "htu": url, "ath": hash });
     let good = owner.proof("GET", "", &here)?;
+
+    let account = format!("{}/account/", realm.issuer());
+    for (holder, status) in [(&owner, 200), (&thief, 401)] {
+        let proof = holder.proof("GET", "", &json!({ "htu": account, "ath": hash }))?;
+        let request = keyraft.http().get(&account).header("Accept", "application/json").header("DPoP", proof);
+        assert_eq!(reply(request.header("Authorization", format!("DPoP {token}"))).await?.status, status);
+    }
 
     for (what, scheme, proof, status) in [
         ("good", "DPoP", good.clone(), 200),

@@ -16,7 +16,7 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use axum::routing::{any, get};
-use http::{HeaderMap, Method, StatusCode, header};
+use http::{HeaderMap, Method, StatusCode, Uri, header};
 use keyraft_cluster::session::Kind;
 use keyraft_oidc::Oidc;
 use keyraft_web::{Query, RequestOrigin, accept, page};
@@ -51,13 +51,13 @@ pub fn router(oidc: Oidc) -> Router {
 async fn ask_whole(
     oidc: State<Oidc>,
     Path(realm): Path<String>,
-    method: Method,
+    target: (Method, Uri),
     query: Query,
     origin: RequestOrigin,
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
-    ask(oidc, Path((realm, String::new())), method, query, origin, headers, body).await
+    ask(oidc, Path((realm, String::new())), target, query, origin, headers, body).await
 }
 
 /// A request for a part of it.
@@ -65,7 +65,7 @@ async fn ask_whole(
 async fn ask(
     State(oidc): State<Oidc>,
     Path((realm, rest)): Path<(String, String)>,
-    method: Method,
+    (method, uri): (Method, Uri),
     Query(query): Query,
     origin: RequestOrigin,
     headers: HeaderMap,
@@ -81,5 +81,5 @@ async fn ask(
             &format!("{}/account{here}", origin.realm_path(&realm.realm)),
         );
     }
-    rest::serve(&oidc, rest::Ask { realm, rest, method, query, origin, headers, body }).await
+    rest::serve(&oidc, rest::Ask { realm, rest, method, uri, query, origin, headers, body }).await
 }

@@ -3,7 +3,7 @@
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
-use http::{HeaderMap, Method};
+use http::{HeaderMap, Method, Uri};
 use keyraft_oidc::Oidc;
 use keyraft_web::headers::ContentPolicy;
 use keyraft_web::{Messages, Page, Query, RequestId, RequestOrigin, accept};
@@ -19,11 +19,11 @@ pub(super) async fn show(
     Query(query): Query,
     origin: RequestOrigin,
     id: RequestId,
-    headers: HeaderMap,
+    (headers, uri): (HeaderMap, Uri),
 ) -> Response {
     if accept::prefers_json(&headers) {
         let (rest, body) = (String::new(), Bytes::new());
-        let ask = Ask { realm, rest, method: Method::GET, query, origin, headers, body };
+        let ask = Ask { realm, rest, method: Method::GET, uri, query, origin, headers, body };
         return rest::serve(&oidc, ask).await;
     }
     let call = Call { realm, query, origin, id, headers };

@@ -11,7 +11,7 @@ mod sessions;
 
 use axum::body::Bytes;
 use axum::response::{IntoResponse as _, Response};
-use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use keyraft_core::authority::Asker;
 use keyraft_core::{Core, Error};
 use keyraft_model::Event;
@@ -39,6 +39,7 @@ pub(super) struct Ask {
     /// What follows `account/`.
     pub(super) rest: String,
     pub(super) method: Method,
+    pub(super) uri: Uri,
     pub(super) query: Fields,
     pub(super) origin: RequestOrigin,
     pub(super) headers: HeaderMap,
@@ -135,7 +136,14 @@ async fn enter(oidc: &Oidc, ask: Ask) -> Result<Call, Refusal> {
     let realm = oidc.core.realm(&ask.realm).await?;
     let realm =
         realm.ok_or_else(|| Refusal::Plain(StatusCode::NOT_FOUND, "Realm does not exist".to_owned()))?;
-    let bearer = match bearer::bearer(oidc, &ask.origin, &ask.headers).await {
+    let bearer = match bearer::bearer_or_holder(
+        oidc,
+        &ask.origin,
+        &ask.headers,
+        (&ask.method, ask.uri.path()),
+    )
+    .await
+    {
         Ok(bearer) => bearer,
         Err(BearerError::Unauthorized) => return Err(unauthorized()),
         Err(BearerError::ForeignOrigin) => {
