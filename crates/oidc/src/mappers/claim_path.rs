@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use keyraft_wire::oidc::claims::{Claim, Claims, Text};
 
 /// Stands for the client that a role is of.
-const CLIENT_ID: &str = "${client_id}";
+pub(super) const CLIENT_ID: &str = "${client_id}";
 
 /// A claim name, cut at its dots; `\.` is a dot in a name, and so is one that ends no name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -5,11 +5,16 @@ use keyraft_model::ProtocolMapper;
 
 use crate::notes;
 
+use super::claim_path::CLIENT_ID;
 use super::user::{AddressNames, Property};
 use super::{ClaimPath, JsonType, Mapper, Places, Source};
 
 /// Objects within objects of one claim. Writing them takes stack, and no reader of tokens takes many more.
 const MAX_DEPTH: usize = 32;
+/// Characters of a text that is copied for each role or client: room for the longest `client.role`.
+const MAX_REPEATED: usize = 512;
+/// How often such a text may have a client's name filled in.
+const MAX_FILLED: usize = 4;
 /// Adds to what is said of organizations.
 const PRIORITY_ORGANIZATION_GROUPS: u8 = 10;
 /// Renames roles.
@@ -24,12 +29,12 @@ const PRIORITY_ROLES: u8 = 40;
 const PRIORITY_PAIRWISE: u8 = 50;
 
 impl Mapper {
-    /// Reads a mapper; nothing for one of another protocol, of an unknown kind, or without what it needs.
+    /// Reads a mapper; nothing for one of another protocol, of an unknown kind, without what it needs, or beyond bounds.
     pub fn compile(mapper: &ProtocolMapper) -> Option<Self> {
         if mapper.protocol != "openid-connect" {
             return None;
         }
-        let source = source(mapper)?;
+        let source = source(mapper).filter(|source| is_bounded(mapper, source))?;
         let claim = ClaimPath::parse(mapper.config("claim.name").unwrap_or_default());
         let needs_claim = matches!(
             source,
@@ -135,6 +140,19 @@ fn source(mapper: &ProtocolMapper) -> Option<Source> {
     })
 }
 
+/// Prefixes, claim names and roles multiply in a token: a megabyte of them would take the memory of all realms.
+fn is_bounded(mapper: &ProtocolMapper, source: &Source) -> bool {
+    let fits =
+        |text: &str| text.chars().count() <= MAX_REPEATED && text.matches(CLIENT_ID).count() <= MAX_FILLED;
+    match source {
+        Source::RealmRoles { prefix } => fits(prefix),
+        Source::ClientRoles { prefix, .. } => fits(prefix) && mapper.config("claim.name").is_none_or(fits),
+        Source::HardcodedRole { .. } => mapper.config("role").is_none_or(fits),
+        Source::RoleName { .. } => mapper.config("new.role.name").is_none_or(fits),
+        _ => true,
+    }
+}
+
 /// `client.role`, or a realm role without a dot before it.
 fn role(text: &str) -> (Option<String>, String) {
     match text.rsplit_once('.') {
@@ -191,5 +209,30 @@ fn places(mapper: &ProtocolMapper, source: &Source) -> Places {
         Source::Nonce => Places { access: true, ..Places::default() },
         Source::HardcodedRole { .. } | Source::RoleName { .. } => Places::default(),
         _ => all,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_that_multiply_in_a_token_are_bounded() {
+        for (kind, name) in [
+            ("oidc-usermodel-client-role-mapper", "usermodel.clientRoleMapping.rolePrefix"),
+            ("oidc-usermodel-client-role-mapper", "claim.name"),
+            ("oidc-usermodel-realm-role-mapper", "usermodel.realmRoleMapping.rolePrefix"),
+            ("oidc-hardcoded-role-mapper", "role"),
+            ("oidc-role-name-mapper", "new.role.name"),
+        ] {
+            let compiles = |text: &str| {
+                let config = serde_json::json!({"claim.name": "c", "role": "r", name: text});
+                Mapper::compile(&crate::fixture::mapper(kind, config)).is_some()
+            };
+
+            assert!(compiles("${client_id}:") && compiles(&"é".repeat(MAX_REPEATED)), "{name}");
+            assert!(!compiles(&"c".repeat(MAX_REPEATED + 1)), "{name}");
+            assert!(!compiles(&CLIENT_ID.repeat(MAX_FILLED + 1)), "{name}");
+        }
     }
 }
