@@ -7,6 +7,16 @@ use std::borrow::Cow;
 
 type Escape<'a> = &'a dyn Fn(&str) -> String;
 
+/// Bytes of arguments after which places are shown as they are: a realm's text may ask for a long one without end.
+const MAX_FILLED: usize = 1024 * 1024;
+
+/// What is written so far.
+struct Out {
+    text: String,
+    /// Bytes of the arguments that were read for it.
+    filled: usize,
+}
+
 /// Whether a text has no places and no apostrophes: it says itself, whatever the arguments.
 pub(super) fn is_literal(text: &str) -> bool {
     !text.bytes().any(|byte| matches!(byte, b'{' | b'\''))
@@ -14,15 +24,16 @@ pub(super) fn is_literal(text: &str) -> bool {
 
 /// Fills the places of a text. `plain` is applied to the text's own parts, `argument` to what is filled in.
 pub(super) fn format<'a>(text: &'a str, arguments: &[&str], plain: Escape, argument: Escape) -> Cow<'a, str> {
-    let mut out = String::with_capacity(text.len() + 32);
+    let mut out = Out { text: String::with_capacity(text.len() + 32), filled: 0 };
     fill(text, arguments, plain, argument, &mut out, 0);
-    if out == text { Cow::Borrowed(text) } else { Cow::Owned(out) }
+    if out.text == text { Cow::Borrowed(text) } else { Cow::Owned(out.text) }
 }
 
-fn fill(text: &str, arguments: &[&str], plain: Escape, argument: Escape, out: &mut String, depth: u8) {
+fn fill(text: &str, arguments: &[&str], plain: Escape, argument: Escape, out: &mut Out, depth: u8) {
     let mut literal = String::new();
     let mut quoted = false;
     let mut rest = text;
+    let mut unclosed = unclosed(text);
     while let Some(letter) = rest.chars().next() {
         if rest.starts_with("''") {
             literal.push('\'');
@@ -30,13 +41,17 @@ fn fill(text: &str, arguments: &[&str], plain: Escape, argument: Escape, out: &m
             continue;
         }
         let next = &rest[letter.len_utf8()..];
+        let is_unclosed = unclosed.pop_if(|at| *at == text.len() - rest.len()).is_some();
         match letter {
             '\'' => {
                 quoted = !quoted;
                 rest = next;
             }
-            '{' if !quoted && let Some((inside, after)) = place(next) => {
-                out.push_str(&plain(&literal));
+            '{' if !quoted
+                && !is_unclosed
+                && let Some((inside, after)) = place(next) =>
+            {
+                out.text.push_str(&plain(&literal));
                 literal.clear();
                 put(inside, arguments, plain, argument, out, depth);
                 rest = after;
@@ -47,7 +62,21 @@ fn fill(text: &str, arguments: &[&str], plain: Escape, argument: Escape, out: &m
             }
         }
     }
-    out.push_str(&plain(&literal));
+    out.text.push_str(&plain(&literal));
+}
+
+/// Where the `{` are that nothing closes, the last first. Seeking the end of each would take quadratic time.
+fn unclosed(text: &str) -> Vec<usize> {
+    let (mut found, mut closing) = (Vec::new(), 0_usize);
+    for (at, byte) in text.bytes().enumerate().rev() {
+        match byte {
+            b'}' => closing += 1,
+            b'{' if closing == 0 => found.push(at),
+            b'{' => closing -= 1,
+            _ => {}
+        }
+    }
+    found
 }
 
 /// Splits what follows a `{` into the place and the text after its `}`.
@@ -64,20 +93,21 @@ fn place(text: &str) -> Option<(&str, &str)> {
     None
 }
 
-fn put(inside: &str, arguments: &[&str], plain: Escape, argument: Escape, out: &mut String, depth: u8) {
+fn put(inside: &str, arguments: &[&str], plain: Escape, argument: Escape, out: &mut Out, depth: u8) {
     let mut parts = inside.splitn(3, ',');
     let index = parts.next().and_then(|index| index.trim().parse::<usize>().ok());
     let value = index.and_then(|index| arguments.get(index)).copied();
-    let Some(value) = value else {
-        out.push_str(&plain(&format!("{{{inside}}}")));
+    let Some(value) = value.filter(|_| out.filled < MAX_FILLED) else {
+        out.text.push_str(&plain(&format!("{{{inside}}}")));
         return;
     };
+    out.filled += value.len();
     match (parts.next().map(str::trim), parts.next()) {
         // A choice may hold places itself; three levels are more than any bundle has.
         (Some("choice"), Some(choices)) if depth < 3 => {
             fill(choose(choices, value), arguments, plain, argument, out, depth + 1);
         }
-        _ => out.push_str(&argument(value)),
+        _ => out.text.push_str(&argument(value)),
     }
 }
 
@@ -129,5 +159,22 @@ mod tests {
     #[test]
     fn arguments_are_never_read_as_places() {
         assert_eq!(filled("{0} {1}", &["{1}", "b"]), "{1} b");
+    }
+
+    #[test]
+    fn a_million_braces_are_read_in_one_go() {
+        let open = "{".repeat(1_000_000);
+        let nested = "{0,choice,0#".repeat(50_000) + &"}".repeat(50_000);
+
+        assert_eq!(filled(&format!("'{{'é{open}{{0}}"), &["a"]), format!("{{é{open}a"));
+        assert_eq!(filled(&nested, &["1"]), "1");
+    }
+
+    #[test]
+    fn a_long_argument_is_not_read_without_end() {
+        let long = "1".repeat(MAX_FILLED / 2);
+
+        assert_eq!(filled("{0}{0}{0}", &[&long]).len(), MAX_FILLED + "{0}".len());
+        assert_eq!(filled(&"{0,choice,0#a}".repeat(3), &[&long]), "aa{0,choice,0#a}");
     }
 }
