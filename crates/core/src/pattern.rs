@@ -1,6 +1,15 @@
 //! Regular expressions that a realm sets: a text must match whole, as Java's `matches()` asks.
 
-use regex_lite::Regex;
+use regex_lite::{Regex, RegexBuilder};
+
+/// Bytes of a pattern as it is written.
+const MAX_TEXT: usize = 64 * 1024;
+/// Bytes of a compiled pattern, and again of all its look-aheads together: enough for `.{1,10000}`.
+const MAX_SIZE: usize = 1024 * 1024;
+/// Look-aheads of a pattern; each reads the text anew.
+const MAX_AHEAD: usize = 64;
+/// Capturing groups up to which an expression may have its full size.
+const USUAL_GROUPS: usize = 32;
 
 /// A compiled pattern. Look-aheads at its beginning (`^(?=.*\d)(?!.*x).{8,}$`), which most password patterns
 /// are made of, are expressions of their own; anywhere else the engine has none and refuses the pattern.
@@ -11,22 +20,46 @@ pub(crate) struct Pattern {
 }
 
 impl Pattern {
-    /// Compiles a pattern; `None` if it is none, or one that the engine cannot run in linear time.
+    /// Compiles a pattern; `None` if it is none, too large, or one that the engine cannot run in linear time.
     pub(crate) fn new(text: &str) -> Option<Self> {
+        Self::one_of(1, text)
+    }
+
+    /// Compiles one of `count` patterns that are held at once, and share the memory of one.
+    pub(crate) fn one_of(count: usize, text: &str) -> Option<Self> {
+        if text.len() > MAX_TEXT {
+            return None;
+        }
         let mut rest = text.strip_prefix('^').unwrap_or(text);
         let mut ahead = Vec::new();
         while let Some(inner) = rest.strip_prefix("(?=").or_else(|| rest.strip_prefix("(?!")) {
             let end = group_end(inner)?;
-            ahead.push((rest.starts_with("(?="), Regex::new(&format!("^(?:{})", &inner[..end])).ok()?));
+            ahead.push((rest.starts_with("(?="), &inner[..end]));
             rest = &inner[end + 1..];
         }
-        Some(Self { ahead, whole: Regex::new(&format!("^(?:{rest})$")).ok()? })
+        if ahead.len() > MAX_AHEAD {
+            return None;
+        }
+        let size = MAX_SIZE / count.max(1);
+        let ahead = ahead
+            .iter()
+            .map(|(wanted, inner)| Some((*wanted, compile(&format!("^(?:{inner})"), size / ahead.len())?)))
+            .collect::<Option<_>>()?;
+        Some(Self { ahead, whole: compile(&format!("^(?:{rest})$"), size)? })
     }
 
     /// Whether all of `text` matches.
     pub(crate) fn matches(&self, text: &str) -> bool {
         self.ahead.iter().all(|(wanted, regex)| regex.is_match(text) == *wanted) && self.whole.is_match(text)
     }
+}
+
+/// A search takes the expression's size again for each capturing group, which the engine's limit does not count.
+fn compile(text: &str, size: usize) -> Option<Regex> {
+    let within = |size| RegexBuilder::new(text).size_limit(size).build().ok();
+    let regex = within(size)?;
+    let groups = regex.captures_len();
+    if groups <= USUAL_GROUPS { Some(regex) } else { within(size * USUAL_GROUPS / groups) }
 }
 
 /// Where the group that was opened before `text` closes.
@@ -69,5 +102,24 @@ mod tests {
         assert!(!pattern.matches("bc"));
         assert!(!pattern.matches("b\n"));
         assert!(Pattern::new("[").is_none());
+    }
+
+    #[test]
+    fn what_would_take_much_memory_is_refused() {
+        for (part, times) in [("(?=a)", 65), ("(?=a{20000})", 2), ("a{200000}", 1), ("(a)", 5_000)] {
+            assert!(Pattern::new(&part.repeat(times)).is_none(), "{part}");
+        }
+    }
+
+    #[test]
+    fn large_patterns_of_real_use_are_run() {
+        let many_ahead = "(?=.{2,255}$)".repeat(20) + ".*";
+        let many_groups = "([0-9a-f]{1,4}:?){0,7}".repeat(40);
+
+        for text in
+            [r"^[\wÀ-ž .'-]{1,255}$", ".{1,10000}", r"([a-z0-9-]{1,63}\.?){1,127}", &many_ahead, &many_groups]
+        {
+            assert!(Pattern::new(text).is_some_and(|pattern| pattern.matches("abc")), "{text}");
+        }
     }
 }

@@ -87,11 +87,12 @@ impl PasswordPolicy {
             return on_fault("", "Password policy too long".to_owned())
                 .map(|rule| Self { rules: rule.into_iter().collect() });
         }
+        let patterns = entries(line).filter(|(name, _)| *name == "regexPattern").count();
         let mut rules: Vec<(Name, Rule)> = Vec::new();
         for (name, config) in entries(line) {
             let read = match NAMES.iter().find(|known| **known == name) {
                 None => on_fault("", "Password policy not found".to_owned())?,
-                Some(known) => match rule(known, config.map(str::trim)) {
+                Some(known) => match rule(known, config.map(str::trim), patterns) {
                     Ok(rule) => Some((*known, rule)),
                     Err(sentence) => on_fault(known, format!("Invalid config for {known}: {sentence}"))?,
                 },
@@ -293,7 +294,7 @@ pub const NAMES: [Name; 18] = [
 /// Hash algorithms that new passwords may be given, by Keycloak's names.
 const HASH_ALGORITHMS: [&str; 4] = ["argon2", "pbkdf2-sha512", "pbkdf2-sha256", "pbkdf2"];
 
-fn rule(name: Name, config: Option<&str>) -> Result<Rule, String> {
+fn rule(name: Name, config: Option<&str>, patterns: usize) -> Result<Rule, String> {
     let number = |default: i64| match config {
         None => Ok(default),
         Some(text) => text.parse::<i32>().map(i64::from).map_err(|_| "Not a valid number".to_owned()),
@@ -308,7 +309,7 @@ fn rule(name: Name, config: Option<&str>) -> Result<Rule, String> {
         "notUsername" => Rule::NotUsername,
         "notContainsUsername" => Rule::NotContainsUsername,
         "notEmail" => Rule::NotEmail,
-        "regexPattern" => Rule::Pattern(pattern(config)?),
+        "regexPattern" => Rule::Pattern(pattern(config, patterns)?),
         "hashAlgorithm" => hash_algorithm(config)?,
         "passwordHistory" => Rule::Setting(number(3)?),
         "passwordAge" => Rule::Setting(number(30)?),
@@ -320,14 +321,14 @@ fn rule(name: Name, config: Option<&str>) -> Result<Rule, String> {
     })
 }
 
-fn pattern(config: Option<&str>) -> Result<Pattern, String> {
+fn pattern(config: Option<&str>, patterns: usize) -> Result<Pattern, String> {
     let text = config.filter(|text| !text.is_empty()).ok_or("Config required")?;
     // The line is split at " and ", so that a pattern with white space could not be read back.
     let cut = text.starts_with('(') && crate::pattern::group_end(&text[1..]).is_none();
     if cut || text.contains(char::is_whitespace) {
         return Err("White space not acepted".to_owned());
     }
-    Pattern::new(text).ok_or_else(|| "Not a valid regular expression".to_owned())
+    Pattern::one_of(patterns, text).ok_or_else(|| "Not a valid regular expression".to_owned())
 }
 
 fn hash_algorithm(config: Option<&str>) -> Result<Rule, String> {
@@ -433,5 +434,14 @@ mod tests {
             policy.check("Alice@example.com", alice).map_err(|v| v.key),
             Err("invalidPasswordNotEmailMessage")
         );
+    }
+
+    #[test]
+    fn patterns_that_are_too_large_together_let_nothing_through() {
+        let line = |count| vec!["regexPattern(.{1,5000})"; count].join(" and ");
+        let check = |count| PasswordPolicy::of(Some(&line(count))).check("a", Subject::default());
+
+        assert_eq!((check(2), check(20)), (Ok(()), Err(Violation::generic())));
+        assert!(PasswordPolicy::parse(&line(20)).is_err());
     }
 }
