@@ -72,7 +72,7 @@ pub(crate) async fn test_connection(cx: Context) -> Result<Reply, Error> {
     };
     let letter = Letter::test(&texts(&cx, &cx.asker.user.user));
     let smtp = Smtp::of(&settings).map_err(|_| not_sent())?;
-    cx.core.mail.send(&smtp, &message(&address, letter)).await.map_err(|_| not_sent())?;
+    cx.core.mail.send(&cx.realm.realm.id, &smtp, &message(&address, letter)).await.map_err(|_| not_sent())?;
     Ok(Reply::Nothing)
 }
 

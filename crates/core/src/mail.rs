@@ -1,29 +1,27 @@
 //! Mail to people: one message at a time through the realm's own SMTP server (`smtpServer`).
 //!
 //! Text that others chose reaches a header only where it can break out of none; a message takes at most
-//! [`DEADLINE`], and at most `AT_ONCE` are on their way. The server's password is never logged, nor is what a
+//! [`DEADLINE`], and only so many are on their way. The server's password is never logged, nor is what a
 //! message says: its links sign people in.
 
+mod permits;
 mod smtp;
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use keyraft_model::Attributes;
+use keyraft_model::{Attributes, RealmId};
 use lettre::{
     Address, AsyncTransport as _,
     address::Envelope,
     message::{Mailbox, MultiPart},
 };
 pub use smtp::Smtp;
-use tokio::sync::Semaphore;
 
+use self::permits::Permits;
 use crate::{Core, RealmView};
 
 /// How long the whole conversation about one message may take.
 pub const DEADLINE: Duration = Duration::from_secs(20);
-
-/// How many messages may be on their way from this node.
-const AT_ONCE: usize = 64;
 
 /// Settings that say to whom a server's secrets go, and how well they are hidden on their way.
 const RECEIVER: [&str; 7] = ["host", "port", "user", "ssl", "starttls", "authType", "authTokenUrl"];
@@ -90,26 +88,20 @@ pub enum MailError {
 }
 
 /// Sends messages, a bounded number at a time.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Mailer {
-    permits: Arc<Semaphore>,
-}
-
-impl Default for Mailer {
-    fn default() -> Self {
-        Self { permits: Arc::new(Semaphore::new(AT_ONCE)) }
-    }
+    permits: Arc<Permits>,
 }
 
 impl Mailer {
-    /// Sends a message through a server.
+    /// Sends a realm's message through a server.
     ///
     /// # Errors
     /// [`MailError`]; the reason of a [`MailError::Transport`] is in the log.
-    pub async fn send(&self, smtp: &Smtp, message: &Message) -> Result<(), MailError> {
+    pub async fn send(&self, realm: &RealmId, smtp: &Smtp, message: &Message) -> Result<(), MailError> {
         let (envelope, formatted) = compose(smtp, message)?;
         let transport = smtp.transport()?;
-        let _permit = self.permits.try_acquire().map_err(|_| MailError::Busy)?;
+        let _permit = self.permits.take(realm).ok_or(MailError::Busy)?;
         let sent = tokio::time::timeout(DEADLINE, transport.send_raw(&envelope, &formatted)).await;
         let error = match sent {
             Ok(Ok(_)) => return Ok(()),
@@ -129,7 +121,7 @@ impl Core {
     /// As [`Mailer::send`].
     pub async fn send_mail(&self, realm: &RealmView, message: &Message) -> Result<(), MailError> {
         let smtp = Smtp::of(&realm.realm.smtp_server)?;
-        self.mail.send(&smtp, message).await
+        self.mail.send(&realm.realm.id, &smtp, message).await
     }
 }
 

@@ -1,0 +1,62 @@
+//! How many messages may be on their way, and whose.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use keyraft_model::RealmId;
+
+/// How many messages may be on their way from this node; half as many of one realm.
+const AT_ONCE: usize = 128;
+
+/// The realm of each message that is on its way.
+#[derive(Debug, Default)]
+pub(super) struct Permits(Mutex<Vec<RealmId>>);
+
+/// Room for one message, until it is dropped.
+pub(super) struct Permit<'a> {
+    of: &'a Permits,
+    realm: &'a RealmId,
+}
+
+impl Permits {
+    /// A realm gets half of what the others leave: one whose server is silent must not stop the mail of all.
+    pub(super) fn take<'a>(&'a self, realm: &'a RealmId) -> Option<Permit<'a>> {
+        let mut taken = self.lock();
+        let own = taken.iter().filter(|holder| *holder == realm).count();
+        if own >= AT_ONCE - taken.len() {
+            return None;
+        }
+        taken.push(realm.clone());
+        Some(Permit { of: self, realm })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<RealmId>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Permit<'_> {
+    fn drop(&mut self) {
+        let mut taken = self.of.lock();
+        if let Some(at) = taken.iter().position(|holder| holder == self.realm) {
+            taken.swap_remove(at);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_realm_that_takes_all_it_can_leaves_room_for_the_next() {
+        let permits = Permits::default();
+        let realms = ["a", "b", "c"].map(RealmId::from);
+
+        let held =
+            realms.each_ref().map(|realm| std::iter::from_fn(|| permits.take(realm)).collect::<Vec<_>>());
+
+        assert_eq!(held.each_ref().map(Vec::len), [64, 32, 16]);
+        drop(held);
+        assert!(permits.lock().is_empty());
+    }
+}
