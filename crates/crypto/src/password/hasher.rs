@@ -37,6 +37,9 @@ const CHORES: [Chore; 2] =
 /// At most two seconds of work wait, taken from each client address in turn. More is turned away with
 /// [`Error::Busy`], from the address that has most waiting: late answers help nobody, and one address must
 /// not shut the others out. Work whose caller has gone away is skipped.
+///
+/// Hashes far above the usual cost wait apart, and leave one of several threads to the others: one realm's imported
+/// hash must not stop the logins of all.
 #[derive(Clone)]
 pub struct Hasher(Arc<Handle>);
 
@@ -50,6 +53,9 @@ struct Shared {
 
 struct State {
     queue: Queue<Job>,
+    costly: Queue<Job>,
+    /// Threads that are at a job from `costly`.
+    at_costly: u32,
     costs: Costs,
     stopped: bool,
 }
@@ -76,7 +82,7 @@ impl Hasher {
     /// `HasherStopped` when the operating system gives no thread.
     pub fn with_threads(threads: usize) -> Result<Self, Error> {
         let threads = u32::try_from(threads.clamp(1, 256)).unwrap_or(1);
-        let state = State { queue: Queue::new(MAX_WAIT * threads), costs: Costs::default(), stopped: false };
+        let state = State::new(threads);
         let shared = Arc::new(Shared { threads, state: Mutex::new(state), arrived: Condvar::new() });
         // The handle comes first: when a thread cannot be started, its drop ends those that were.
         let hasher = Self(Arc::new(Handle(Arc::clone(&shared))));
@@ -115,7 +121,7 @@ impl Hasher {
         Ok(hash.with_value(value))
     }
 
-    /// The work that waits, as time until its end when all threads share it.
+    /// The work of usual cost that waits, as time until its end when all threads share it.
     pub fn waiting(&self) -> Duration {
         let shared = &self.0.0;
         shared.lock().queue.waiting() / shared.threads
@@ -129,7 +135,37 @@ impl Hasher {
     }
 }
 
+impl State {
+    fn new(threads: u32) -> Self {
+        Self {
+            queue: Queue::new(MAX_WAIT * threads),
+            costly: Queue::new(MAX_WAIT * (threads - 1)),
+            at_costly: 0,
+            costs: Costs::default(),
+            stopped: false,
+        }
+    }
+
+    /// The next job. Neither kind starves: costly ones have one thread, and more only while nothing else waits.
+    fn pop(&mut self, threads: u32) -> Option<Job> {
+        let is_their_turn = self.at_costly == 0 || self.queue.waiting().is_zero();
+        if is_their_turn
+            && self.at_costly + 1 < threads
+            && let Some(job) = self.costly.pop()
+        {
+            self.at_costly += 1;
+            return Some(job);
+        }
+        self.queue.pop()
+    }
+}
+
 impl Shared {
+    /// A single thread cannot be kept free, so there all take turns.
+    fn waits_apart(&self, job: &Job) -> bool {
+        self.threads > 1 && job.hash.parameters().is_costly()
+    }
+
     fn lock(&self) -> MutexGuard<'_, State> {
         // The state is whole between any two statements under the lock.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
@@ -142,7 +178,8 @@ impl Shared {
                 return Err(Error::HasherStopped);
             }
             let cost = state.costs.estimate(job.hash.parameters());
-            state.queue.push(client, job, cost)
+            let queue = if self.waits_apart(&job) { &mut state.costly } else { &mut state.queue };
+            queue.push(client, job, cost)
         };
         for job in turned_away {
             // A caller that has gone away needs no answer.
@@ -156,16 +193,24 @@ impl Shared {
     fn work(&self) {
         let mut memory = Memory::default();
         while let Some(job) = self.next(&mut memory) {
-            if job.reply.is_closed() {
-                continue;
+            let is_costly = self.waits_apart(&job);
+            self.run(job, &mut memory);
+            if is_costly {
+                self.lock().at_costly -= 1;
             }
-            let started = Instant::now();
-            // A panic in one hash must not cost the pool a thread; the dropped reply tells the caller.
-            let derived = catch_unwind(AssertUnwindSafe(|| job.hash.derive(&job.password, &mut memory)));
-            let Ok(derived) = derived else { continue };
-            self.lock().costs.learn(job.hash.parameters(), started.elapsed());
-            let _ = job.reply.send(derived);
         }
+    }
+
+    fn run(&self, job: Job, memory: &mut Memory) {
+        if job.reply.is_closed() {
+            return;
+        }
+        let started = Instant::now();
+        // A panic in one hash must not cost the pool a thread; the dropped reply tells the caller.
+        let derived = catch_unwind(AssertUnwindSafe(|| job.hash.derive(&job.password, memory)));
+        let Ok(derived) = derived else { return };
+        self.lock().costs.learn(job.hash.parameters(), started.elapsed());
+        let _ = job.reply.send(derived);
     }
 
     /// Waits for work, and sees to the memory meanwhile; `None` when the pool ends.
@@ -179,7 +224,7 @@ impl Shared {
                 memory.wipe();
                 return None;
             }
-            if let Some(job) = state.queue.pop() {
+            if let Some(job) = state.pop(self.threads) {
                 return Some(job);
             }
             let Some((after, chore)) = chores.peek() else {
@@ -245,4 +290,40 @@ impl Costs {
 #[expect(clippy::cast_precision_loss, reason = "work is far below 2^52")]
 fn as_float(work: u64) -> f64 {
     work as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const COSTLY: HashParameters =
+        HashParameters::Pbkdf2 { digest: Pbkdf2Digest::Sha512, iterations: 500_000, hash_length: 64 };
+
+    fn abandoned(parameters: HashParameters) -> Job {
+        Job { hash: Hash::salted(parameters), password: Secret::new("x"), reply: oneshot::channel().0 }
+    }
+
+    #[test]
+    fn costly_hashes_leave_one_of_several_threads() {
+        for (threads, at_once) in [(2, 1), (4, 3)] {
+            let shared = Shared { threads, state: Mutex::new(State::new(threads)), arrived: Condvar::new() };
+            for _ in 0..100 {
+                shared.enqueue("a", abandoned(COSTLY)).unwrap();
+            }
+
+            assert_eq!(std::iter::from_fn(|| shared.lock().pop(threads)).count(), at_once);
+            shared.enqueue("a", abandoned(HashParameters::default())).unwrap();
+            assert_eq!(*shared.lock().pop(threads).unwrap().hash.parameters(), HashParameters::default());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_costly_hash_is_made_after_one_that_was_given_up() {
+        for threads in [1, 2] {
+            let hasher = Hasher::with_threads(threads).unwrap();
+            hasher.0.0.enqueue("a", abandoned(COSTLY)).unwrap();
+
+            assert!(hasher.hash("a", COSTLY, Secret::new("x")).await.is_ok());
+        }
+    }
 }

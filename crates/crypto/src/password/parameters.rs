@@ -188,6 +188,14 @@ impl HashParameters {
         Ok(())
     }
 
+    /// Whether it is far above Keycloak's default of its kind; that of Argon2 is much the quickest.
+    pub(super) fn is_costly(&self) -> bool {
+        match *self {
+            Self::Argon2 { .. } => self.work() > 16 * Self::default().work(),
+            Self::Pbkdf2 { digest, .. } => self.work() > 2 * Self::pbkdf2(digest).work(),
+        }
+    }
+
     /// Work in units of one KiB-pass or one round of one block, which cost about the same for one kind.
     pub(super) fn work(&self) -> u64 {
         match *self {
