@@ -217,8 +217,13 @@ async fn reap(core: Core) -> Result<(), Error> {
 }
 
 async fn sweep(core: Core) -> Result<(), Error> {
+    let mut outcome = Ok(());
     for realm in keyraft_store::realms::list_doomed(&core.store).await? {
-        keyraft_store::realms::sweep(&core.store, &realm).await?;
+        // One that fails each round must not keep those behind it for ever.
+        if let Err(error) = keyraft_store::realms::sweep(&core.store, &realm).await {
+            tracing::debug!(%realm, %error, "a deleted realm was not swept");
+            outcome = Err(error.into());
+        }
     }
-    Ok(())
+    outcome
 }

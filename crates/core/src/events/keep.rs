@@ -258,17 +258,27 @@ fn admin_expiration(realm: &Realm) -> Option<i64> {
 /// Deletes events that are older than their realms keep them.
 pub(crate) async fn prune(core: Core) -> Result<(), Error> {
     let now = core.cluster.view().await?.now();
-    let before = |secs: i64| UnixMs(now.0.saturating_sub(secs.saturating_mul(1_000)));
+    let mut outcome = Ok(());
     for realm in core.list_realms().await? {
-        let mut pruned = 0;
-        if let Some(secs) = expiration(&realm) {
-            pruned += events::delete_before(&core.store, &realm.id, before(secs)).await?;
+        // One that fails each round must not keep the events of those behind it for ever.
+        if let Err(error) = prune_realm(&core, &realm, now).await {
+            tracing::debug!(realm = %realm.id, %error, "old events were not deleted");
+            outcome = Err(error);
         }
-        if let Some(secs) = admin_expiration(&realm) {
-            pruned += admin_events::delete_before(&core.store, &realm.id, before(secs)).await?;
-        }
-        metrics::counter!("keyraft_events_pruned_total").increment(pruned);
     }
+    outcome
+}
+
+async fn prune_realm(core: &Core, realm: &Realm, now: UnixMs) -> Result<(), Error> {
+    let before = |secs: i64| UnixMs(now.0.saturating_sub(secs.saturating_mul(1_000)));
+    let mut pruned = 0;
+    if let Some(secs) = expiration(realm) {
+        pruned += events::delete_before(&core.store, &realm.id, before(secs)).await?;
+    }
+    if let Some(secs) = admin_expiration(realm) {
+        pruned += admin_events::delete_before(&core.store, &realm.id, before(secs)).await?;
+    }
+    metrics::counter!("keyraft_events_pruned_total").increment(pruned);
     Ok(())
 }
 
