@@ -1,5 +1,7 @@
 //! Regular expressions that a realm sets: a text must match whole, as Java's `matches()` asks.
 
+mod properties;
+
 use regex_lite::{Regex, RegexBuilder};
 
 /// Bytes of a pattern as it is written.
@@ -56,7 +58,10 @@ impl Pattern {
 
 /// A search takes the expression's size again for each capturing group, which the engine's limit does not count.
 fn compile(text: &str, size: usize) -> Option<Regex> {
-    let within = |size| RegexBuilder::new(text).size_limit(size).build().ok();
+    let spelt = properties::spelt_out(text)?;
+    // Each repetition holds its ranges anew: `\p{L}{1,255}` takes more than a megabyte.
+    let size = if spelt == text { size } else { 4 * size };
+    let within = |size| RegexBuilder::new(&spelt).size_limit(size).build().ok();
     let regex = within(size)?;
     let groups = regex.captures_len();
     if groups <= USUAL_GROUPS { Some(regex) } else { within(size * USUAL_GROUPS / groups) }
@@ -102,6 +107,22 @@ mod tests {
         assert!(!pattern.matches("bc"));
         assert!(!pattern.matches("b\n"));
         assert!(Pattern::new("[").is_none());
+    }
+
+    #[test]
+    fn properties_mean_what_they_mean_in_java() {
+        for (text, good, bad) in [
+            (r"^[\p{L}\p{M} .'-]{1,255}$", "Żaneta d'李", "R2"),
+            (r"(?=.*\p{Lu})\pL+\P{L}", "éÉ1", "éé1"),
+            (r"[\p{Alnum}-]+", "a-1", "ä-1"),
+            (r"\p{IsCyrillic}+", "да", "da"),
+            (r"\\p", r"\p", "p"),
+        ] {
+            let pattern = Pattern::new(text).expect(text);
+
+            assert!(pattern.matches(good) && !pattern.matches(bad), "{text}");
+        }
+        assert!(Pattern::new(r"\p{Nothing}").is_none());
     }
 
     #[test]
