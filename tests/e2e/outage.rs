@@ -80,7 +80,8 @@ async fn ask(
     ];
     let asked = requests.map(async |(what, request)| {
         let began = Instant::now();
-        let answer = request.send().await?;
+        // Connections that the test kept open would count as files that the server has leaked.
+        let answer = request.header("connection", "close").send().await?;
         let again =
             answer.headers().get("retry-after").and_then(|value| value.to_str().ok()).map(str::to_owned);
         Ok::<_, anyhow::Error>((what, answer.status().as_u16(), again, began.elapsed()))
