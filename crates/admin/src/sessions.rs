@@ -20,7 +20,7 @@ pub(crate) async fn end(cx: Context) -> Result<Reply, Error> {
         return Err(Error::not_found("Sesssion not found"));
     }
     let issuer = cx.origin.issuer(&cx.realm.realm);
-    backchannel::end(&cx.core, (&cx.realm, &issuer), (sid, kind), None).await?;
+    backchannel::end(&cx.core, (&cx.realm, &issuer), (sid, kind)).await?;
     Ok(Reply::Nothing)
 }
 

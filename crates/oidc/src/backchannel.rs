@@ -50,8 +50,7 @@ pub fn job() -> Job {
     }
 }
 
-/// Ends a session, or takes `client` out of it, and has those of its applications told that want to be. Returns what
-/// stood.
+/// Ends a session, and has those of its applications told that want to be. Returns what stood.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -59,21 +58,17 @@ pub async fn end(
     core: &Core,
     (realm, issuer): (&RealmView, &str),
     (sid, kind): (&str, Kind),
-    client: Option<&ClientUuid>,
 ) -> Result<Vec<UserSession>, Error> {
     let view = core.sessions.view_of(sid, kind).await?;
     let Some(session) = view.session(sid, kind) else { return Ok(Vec::new()) };
     let clients = listeners(core, realm, session.clients.keys()).await;
     if clients.is_empty() {
-        return match client {
-            Some(client) => core.sessions.end_client(sid, kind, client, true).await,
-            None => core.sessions.end(sid, kind).await,
-        };
+        return core.sessions.end(sid, kind).await;
     }
     let end = EndWithNotice {
         sid: sid.to_owned(),
         kind,
-        client: client.cloned(),
+        client: None,
         or_session: true,
         notify: NoticeTo { issuer: issuer.to_owned(), clients: Some(clients) },
     };

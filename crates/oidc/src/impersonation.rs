@@ -39,7 +39,7 @@ pub async fn sign_in(
     let issuer = origin.issuer(&realm.realm);
     if let Some(present) = identity::find(&oidc.core, realm, &issuer, cookies).await? {
         let of = (present.session.sid.as_str(), Kind::Online);
-        backchannel::end(&oidc.core, (realm, &issuer), of, None).await?;
+        backchannel::end(&oidc.core, (realm, &issuer), of).await?;
     }
     let impersonator = &asker.user.user;
     let mut notes = Notes::new();

@@ -91,7 +91,7 @@ async fn end(
             continue;
         }
         let realm = (&*visitor.realm, issuer.as_str());
-        count += backchannel::end(core, realm, (&session.sid, session.kind), None).await?.len();
+        count += backchannel::end(core, realm, (&session.sid, session.kind)).await?.len();
         core.events.emit(&Event {
             time: now,
             kind: "LOGOUT".into(),

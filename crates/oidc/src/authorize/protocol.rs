@@ -117,7 +117,7 @@ impl Protocol for OpenIdConnect {
     fn end<'a>(&'a self, browser: &'a Browser, sid: &'a str, kind: Kind) -> BoxFuture<'a, Result<(), Error>> {
         async move {
             let issuer = browser.origin.issuer(&browser.realm.realm);
-            backchannel::end(&self.core, (&browser.realm, &issuer), (sid, kind), None).await.map(drop)
+            backchannel::end(&self.core, (&browser.realm, &issuer), (sid, kind)).await.map(drop)
         }
         .boxed()
     }

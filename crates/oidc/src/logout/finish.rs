@@ -25,7 +25,7 @@ impl Leaving<'_> {
         let ended = match &sid {
             Some(sid) if self.is_ours(sid).await? => {
                 let (realm, issuer) = (&self.asked.realm, self.asked.issuer.as_str());
-                backchannel::end(&self.oidc.core, (realm, issuer), (sid, Kind::Online), None).await?
+                backchannel::end(&self.oidc.core, (realm, issuer), (sid, Kind::Online)).await?
             }
             _ => Vec::new(),
         };

@@ -139,7 +139,7 @@ async fn end(
     let realm = (&*asked.realm, asked.issuer.as_str());
     if kind == SessionKind::Offline {
         // First, so that whoever asks again after a failure is not told that all is done.
-        backchannel::end(&oidc.core, realm, (sid, SessionKind::Online), None).await?;
+        backchannel::end(&oidc.core, realm, (sid, SessionKind::Online)).await?;
     }
-    Ok(backchannel::end(&oidc.core, realm, (sid, kind), None).await?)
+    Ok(backchannel::end(&oidc.core, realm, (sid, kind)).await?)
 }

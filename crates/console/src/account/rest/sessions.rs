@@ -102,7 +102,7 @@ async fn held(call: &Call, kinds: &[Kind]) -> Result<Vec<Arc<UserSession>>, Erro
 
 async fn end_one(call: &Call, session: &UserSession) -> Result<(), Error> {
     let realm = (&*call.bearer.realm, call.issuer.as_str());
-    Box::pin(backchannel::end(&call.core, realm, (&session.sid, session.kind), None)).await?;
+    Box::pin(backchannel::end(&call.core, realm, (&session.sid, session.kind))).await?;
     let now = call.core.sessions.view().await?.now();
     call.core.events.emit(&Event {
         time: now,
