@@ -95,6 +95,14 @@ pub fn own() -> Vec<Job> {
             round: |core| Box::pin(sweep(core)),
         },
         Job {
+            name: "shortlists",
+            every: Duration::from_secs(5),
+            hurries: false,
+            round: |core| {
+                Box::pin(async move { Ok(keyraft_store::users::shortlists::tend(&core.store).await?) })
+            },
+        },
+        Job {
             name: "old events",
             every: Duration::from_mins(1),
             hurries: false,

@@ -1,6 +1,6 @@
 //! Leases: who alone may do a thing for a while. A fencing number rises with each new holder.
 
-use crate::{Db, Error, clock, source::args, sql::statements};
+use crate::{Db, Error, Tx, clock, source::args, sql::statements};
 
 statements! {
     TAKE = "INSERT INTO lease (name, holder, fence, until_ms) VALUES ($1, $2, 1, $3) \
@@ -8,6 +8,9 @@ statements! {
               fence = CASE WHEN lease.holder = excluded.holder THEN lease.fence ELSE lease.fence + 1 END, \
               holder = excluded.holder, until_ms = excluded.until_ms \
              WHERE lease.holder = excluded.holder OR lease.until_ms < $4 RETURNING fence";
+    SEIZE = "INSERT INTO lease (name, holder, fence, until_ms) VALUES ($1, '', 1, 0) \
+             ON CONFLICT (name) DO UPDATE SET fence = lease.fence + 1 RETURNING fence";
+    HOLD = "UPDATE lease SET until_ms = 0 WHERE name = $1 AND fence = $2";
     GIVE_BACK = "UPDATE lease SET until_ms = 0 WHERE name = $1 AND holder = $2";
 }
 
@@ -27,4 +30,14 @@ pub async fn take(db: &Db, name: &str, holder: &str, span_ms: i64) -> Result<Opt
 /// [`Error::Unavailable`].
 pub async fn give_back(db: &Db, name: &str, holder: &str) -> Result<(), Error> {
     db.exec_alone(GIVE_BACK, args![name, holder]).await.map(|_| ())
+}
+
+/// Takes a lease from whoever has it, until the next does so; returns its fencing number.
+pub(crate) async fn seize(db: &Db, name: &str) -> Result<i64, Error> {
+    db.rows_alone(SEIZE, args![name]).await?.first().ok_or_else(|| Error::stale(SEIZE))?.int(SEIZE, 0)
+}
+
+/// Keeps a lease that was seized until the transaction ends; a conflict where another has seized it since.
+pub(crate) async fn hold(tx: &Tx, name: &str, fence: i64) -> Result<(), Error> {
+    if tx.exec(HOLD, args![name, fence]).await? == 0 { Err(Error::stale(HOLD)) } else { Ok(()) }
 }

@@ -87,6 +87,10 @@ pub fn statements() -> Vec<Sql> {
         users::search::ALL,
         users::search::sift::ALL,
         users::search::starts::ALL,
+        users::search::first_pages::ALL,
+        users::shortlists::ALL,
+        users::shortlists::namings::ALL,
+        users::shortlists::survey::ALL,
         sessions::ALL[0],
         sessions::ALL[1],
         sessions::ALL[2],
@@ -94,5 +98,6 @@ pub fn statements() -> Vec<Sql> {
     ];
     let mut all = families.concat();
     all.extend(sessions::composed());
+    all.push(users::search::first_pages::among());
     all
 }

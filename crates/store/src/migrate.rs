@@ -41,6 +41,7 @@ const FILES: &[(&str, &str)] = &[
     ("0009", include_str!("../../../migrations/0009_odd_usernames.sql")),
     ("0010", include_str!("../../../migrations/0010_told_names.sql")),
     ("0011", include_str!("../../../migrations/0011_attributes_by_value.sql")),
+    ("0012", include_str!("../../../migrations/0012_shortlists.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;
@@ -169,7 +170,8 @@ mod tests {
 
         assert!(steps.len() > 20);
         for step in steps {
-            let is_careful = ["IF NOT EXISTS", "IF EXISTS"].iter().any(|word| step.text.contains(word));
+            let is_careful =
+                ["IF NOT EXISTS", "IF EXISTS", "DO NOTHING"].iter().any(|word| step.text.contains(word));
             assert!(is_careful, "{}: {}", step.id, step.text);
         }
     }

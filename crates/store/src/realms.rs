@@ -25,6 +25,8 @@ statements! {
     SWEEP_USER = "DELETE FROM usr WHERE realm_id = $1 AND id IN \
                   (SELECT id FROM usr WHERE realm_id = $1 ORDER BY id LIMIT $2)";
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
+    SWEEP_SHORTLIST = "DELETE FROM usr_shortlist WHERE realm_id = $1";
+    SWEEP_NAMING = "DELETE FROM usr_naming WHERE realm_id = $1";
     SWEEP_CLIENT = "DELETE FROM client WHERE realm_id = $1";
     SWEEP_CLIENT_ROLE = "DELETE FROM client_role WHERE realm_id = $1";
     SWEEP_CLIENT_USES = "DELETE FROM client_uses_scope WHERE realm_id = $1";
@@ -46,8 +48,10 @@ statements! {
     SWEEP_ADMIN_EVENT = "DELETE FROM admin_event WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 20] = [
+const SWEEPS: [Sql; 22] = [
     SWEEP_COUNT,
+    SWEEP_SHORTLIST,
+    SWEEP_NAMING,
     SWEEP_CLIENT,
     SWEEP_CLIENT_ROLE,
     SWEEP_CLIENT_USES,

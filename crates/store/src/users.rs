@@ -13,12 +13,17 @@ use crate::{
     sql::{Sql, statements},
 };
 
+#[macro_use]
+mod ranges;
+
 pub mod links;
 mod many;
 pub mod search;
+pub mod shortlists;
 
 pub use many::{NewUser, insert_all, more_follow};
 pub use search::{UserQuery, count, search};
+use shortlists::namings::{self, Names};
 
 statements! {
     FIND = "SELECT doc, ver FROM usr WHERE realm_id = $1 AND id = $2";
@@ -34,7 +39,10 @@ statements! {
               first_key = $8, last_key = $9, service_client_id = $10, created_ms = $11, enabled = $12, \
               email_verified = $13, doc = $14, ver = ver + 1 \
                WHERE realm_id = $1 AND id = $2 AND ver = $15 RETURNING ver";
-    DELETE = "DELETE FROM usr WHERE realm_id = $1 AND id = $2 RETURNING service_client_id";
+    DELETE = "DELETE FROM usr WHERE realm_id = $1 AND id = $2 \
+              RETURNING username, email_key, first_key, last_key, service_client_id";
+    FIND_NAMES = "SELECT username, email_key, first_key, last_key, service_client_id FROM usr \
+                  WHERE realm_id = $1 AND id = $2 AND ver = $3";
     INSERT_ATTRIBUTE = "INSERT INTO usr_attr (realm_id, usr_id, name, pos, value_key, value_lc) \
                         VALUES ($1, $2, $3, $4, $5, $6)";
     DELETE_ATTRIBUTES = "DELETE FROM usr_attr WHERE realm_id = $1 AND usr_id = $2";
@@ -176,7 +184,8 @@ pub async fn insert(tx: &Tx, realm: &RealmId, user: &User, unique_email: bool) -
     for membership in &user.organizations {
         organizations::join(tx, realm, &user.id, membership).await?;
     }
-    if user.service_account_client.is_none() {
+    if let Some(names) = Names::of(&user) {
+        namings::note(tx, realm, [names]).await?;
         count_up(tx, realm, &user.id, 1).await?;
     }
     tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
@@ -195,6 +204,12 @@ pub async fn update(
     unique_email: bool,
 ) -> Result<i64, Error> {
     let user = folded(user);
+    let before = tx.row(FIND_NAMES, args![realm.as_str(), user.id.as_str(), ver]).await?;
+    let before = Names::of_row(FIND_NAMES, &before.ok_or_else(|| Error::stale(UPDATE))?)?;
+    let names = Names::of(&user);
+    if names != before {
+        namings::note(tx, realm, before.into_iter().chain(names)).await?;
+    }
     let mut args = args![realm.as_str(), user.id.as_str()];
     args.extend(columns(&user, unique_email)?);
     args.push(Arg::Int(ver));
@@ -212,7 +227,8 @@ pub async fn update(
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error> {
     let Some(row) = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await? else { return Ok(false) };
-    if row.text(DELETE, 0)?.is_empty() {
+    if let Some(names) = Names::of_row(DELETE, &row)? {
+        namings::note(tx, realm, [names]).await?;
         count_up(tx, realm, id, -1).await?;
     }
     tx.changed(Kind::User, realm.as_str(), id.as_str(), Some(Tx::first_ver()));

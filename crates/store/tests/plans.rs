@@ -75,6 +75,7 @@ async fn fill(connection: &mut PgConnection, number: i64) {
             "INSERT INTO consent SELECT 'r', 'id-' || n, 'client-' || n % ({number} / 50), {consent}, 1 {each}"
         ),
         format!("INSERT INTO usr_count SELECT 'r', n, {number} / 16 FROM generate_series(0, 15) AS n"),
+        "INSERT INTO usr_naming VALUES ('r', '', 1, '', '', '')".to_owned(),
         "ANALYZE".to_owned(),
     ] {
         connection.execute(AssertSqlSafe(statement)).await.expect("fills");
@@ -194,6 +195,12 @@ async fn read_everything(db: &Db, realm: &RealmId, number: i64) {
     let common = search_for("last");
     let page = timed("the first page of a common start", || users::search(db, realm, &common, 0, 100)).await;
     assert_eq!((page.len(), page[0].value.username.as_str()), (100, "user0000001"));
+
+    users::shortlists::tend(db).await.expect("tends");
+    let late = search_for("last000");
+    let page =
+        timed("that of a start that the last users have", || users::search(db, realm, &late, 0, 100)).await;
+    assert_eq!((page.len(), page[0].value.username.clone()), (100, format!("user{:07}", number - 9_999)));
 }
 
 #[tokio::test]

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use keyraft_model::{Consent, Credential, GroupId, RealmId, RoleId, User};
 
-use super::{COUNT_UP, INSERT, INSERT_ATTRIBUTE, JOIN_GROUP, attributes, bucket, folded, links, row};
+use super::{
+    COUNT_UP, INSERT, INSERT_ATTRIBUTE, JOIN_GROUP, Names, attributes, bucket, folded, links, namings, row,
+};
 use crate::{
     Error, Flavor, Sql, Tx, bulk,
     changes::Kind,
@@ -58,18 +60,21 @@ pub async fn insert_all(
     let ver = Tx::first_ver();
     let mut rows = Vec::with_capacity(users.len());
     let mut of_attributes = Vec::new();
+    let mut named = Vec::new();
     let mut counts: BTreeMap<i64, i64> = BTreeMap::new();
     for new in users {
         let user = folded(new.user);
         rows.push(row(realm, &user, unique_email, ver)?);
         of_attributes.extend(attributes(realm, &user));
-        if user.service_account_client.is_none() {
+        if let Some(names) = Names::of(&user) {
+            named.push(names);
             *counts.entry(bucket(&user.id)).or_default() += 1;
         }
         tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
     }
     bulk::insert(tx, INSERT, rows).await?;
     bulk::insert(tx, INSERT_ATTRIBUTE, of_attributes).await?;
+    namings::note(tx, realm, named).await?;
     for (bucket, count) in counts {
         tx.exec(COUNT_UP, args![realm.as_str(), bucket, count]).await?;
     }

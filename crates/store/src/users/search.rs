@@ -76,6 +76,7 @@ macro_rules! conditions {
     };
 }
 
+pub(crate) mod first_pages;
 pub(crate) mod sift;
 pub(crate) mod starts;
 
@@ -200,7 +201,7 @@ pub async fn count(on: &impl Source, realm: &RealmId, query: &UserQuery) -> Resu
 }
 
 /// How many users the realm has, service accounts aside.
-async fn people(on: &impl Source, realm: &RealmId) -> Result<i64, Error> {
+pub(super) async fn people(on: &impl Source, realm: &RealmId) -> Result<i64, Error> {
     number(on, COUNT, args![realm.as_str()]).await
 }
 

@@ -4,6 +4,7 @@
 mod support;
 
 mod search;
+mod shortlists;
 
 use keyraft_model::{
     Client, ClientScope, Consent, Credential, Domain, Group, Membership, Organization, Realm, RealmId, Role,

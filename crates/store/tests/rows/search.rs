@@ -103,8 +103,14 @@ async fn whoever_has_a_name_with_the_start_is_found_in_his_place() {
 
             assert_eq!(names(&fresh.db, &id, &query).await, expected, "{start}");
             assert_eq!(names(&fresh.db, &id, &filtered).await, expected, "{start}");
-            // One at a time they are looked for among the first users too.
             for query in [query, filtered] {
+                // More than the first pages are found in another way.
+                let all = users::search(&fresh.db, &id, &query, 0, 1_000).await.expect("reads");
+                assert_eq!(
+                    all.iter().map(|user| &user.value.username).collect::<Vec<_>>(),
+                    expected,
+                    "{start}"
+                );
                 for (place, name) in expected.iter().enumerate() {
                     let place = i64::try_from(place).expect("fits");
                     let page = users::search(&fresh.db, &id, &query, place, 1).await.expect("reads");

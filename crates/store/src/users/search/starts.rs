@@ -1,72 +1,19 @@
 //! Searches by how a name begins: user name, e-mail address, first or last name.
 //!
 //! By user name people are found in the order of a page. Names that it does not tell have an index each, with the user
-//! name, by which a page is put in order; only who stands on it is read. Where very many have such a name, a page of them
-//! is found sooner among the first users of the realm, if they stand there: a last index knows all four names of everybody,
-//! by user name.
+//! name, by which a page is put in order; only who stands on it is read. The `first_pages` take the same time however many
+//! have such a name. Where those are very many, a later one is found sooner among the first users of the realm, if it stands
+//! there: a last index knows all four names of everybody, by user name.
 
 use keyraft_model::{RealmId, User};
 
-use super::{UserQuery, conditions, number, read};
+use super::{UserQuery, conditions, first_pages, number, read};
 use crate::{
     Error, Source, Versioned,
     source::{Arg, args},
     sql::statements,
+    users::ranges::{after, mailbox},
 };
-
-macro_rules! starts {
-    ($column:literal, $from:literal, $to:literal) => {
-        concat!($column, " >= ", $from, " AND ", $column, " < ", $to)
-    };
-}
-
-// No start finds a service account, so the indexes have none.
-macro_rules! range {
-    ($column:literal, $from:literal, $to:literal) => {
-        concat!(
-            "SELECT username FROM usr WHERE realm_id = $1 AND service_client_id = '' AND ",
-            starts!($column, $from, $to)
-        )
-    };
-}
-
-// Whose address begins so and is not told by his user name: the condition is that of the index, word for word.
-macro_rules! email_else {
-    ($from:literal, $to:literal) => {
-        concat!(
-            range!("email_key", $from, $to),
-            " AND substr(email_key || '@', 1, length(username) + 1) <> username || '@'"
-        )
-    };
-}
-
-// The same of his first or last name.
-macro_rules! name_else {
-    ($column:literal, $from:literal, $to:literal) => {
-        concat!(
-            range!($column, $from, $to),
-            " AND substr(username_key, 1, length(",
-            $column,
-            ")) <> ",
-            $column
-        )
-    };
-}
-
-// Whose user name is the part of his address before the @. It tells the address, but not to a start that goes on after it.
-// He is found by his user name: the address is compared in a way for which there is no index.
-macro_rules! mailbox {
-    ($from:literal, $mailbox:literal) => {
-        concat!(
-            "SELECT username FROM usr WHERE realm_id = $1 AND service_client_id = '' AND username = ",
-            $mailbox,
-            " AND substr(email_key, 1, length(",
-            $from,
-            ")) = ",
-            $from
-        )
-    };
-}
 
 // All who are found, as a set.
 macro_rules! found {
@@ -117,29 +64,10 @@ macro_rules! firsts {
     };
 }
 
-// In the order of its index, so that no more of it is read than is counted.
-macro_rules! entries {
-    ($entries:expr, $column:literal) => {
-        concat!(
-            "SELECT username FROM (",
-            $entries,
-            " ORDER BY realm_id, ",
-            $column,
-            " LIMIT $4) AS in_",
-            $column
-        )
-    };
-}
-
 statements! {
-    ENTRIES = concat!("SELECT count(*) FROM (", entries!(email_else!("$2", "$3"), "email_key"), " UNION ALL ",
-                      entries!(name_else!("first_key", "$2", "$3"), "first_key"), " UNION ALL ",
-                      entries!(name_else!("last_key", "$2", "$3"), "last_key"), " LIMIT $4) AS entries");
-    // User names are in order in their index, but for the few that a search takes otherwise than they are written.
-    PAGE = concat!("SELECT doc, ver FROM usr WHERE realm_id = $1 AND username IN (SELECT username FROM (\
-                    SELECT username FROM (", range!("username_key", "$2", "$3"), " AND username_key = username \
-                    ORDER BY realm_id, username_key, username LIMIT $6) AS by_username UNION ",
-                   range!("username_key", "$2", "$3"), " AND username_key <> username UNION ", mailbox!("$2", "$7"),
+    ENTRIES = concat!("SELECT count(*) FROM ", entries!());
+    PAGE = concat!("SELECT doc, ver FROM usr WHERE realm_id = $1 AND username IN (SELECT username FROM (",
+                   told!("$6", "$7"),
                    " UNION ", top!(email_else!("$2", "$3"), "by_email"),
                    " UNION ", top!(name_else!("first_key", "$2", "$3"), "by_first"),
                    " UNION ", top!(name_else!("last_key", "$2", "$3"), "by_last"),
@@ -166,6 +94,9 @@ pub(super) async fn page(
     start: &str,
     (first, max): (i64, i64),
 ) -> Result<Vec<Versioned<User>>, Error> {
+    if let Some(page) = first_pages::page(on, realm, query, start, (first, max)).await? {
+        return Ok(page);
+    }
     let end = first.saturating_add(max);
     let near = near(on, realm, start, end).await?;
     if query.is_search() {
@@ -190,7 +121,7 @@ pub(super) async fn page(
     read(on, FILTERED.planned_anew(), args(Arg::Text(mailbox(start).into()))).await
 }
 
-fn is_full(page: &[Versioned<User>], max: i64) -> bool {
+pub(super) fn is_full(page: &[Versioned<User>], max: i64) -> bool {
     i64::try_from(page.len()) == Ok(max)
 }
 
@@ -207,8 +138,17 @@ async fn near(on: &impl Source, realm: &RealmId, start: &str, end: i64) -> Resul
         return Ok(None);
     }
     let many = even - even / 6;
-    let entries = number(on, ENTRIES, args![realm.as_str(), start, after(start), many]).await?;
-    Ok((entries == many).then_some(even * 3))
+    Ok(is_shared(on, realm, start, many).await?.then_some(even * 3))
+}
+
+/// Whether so many names that no user name tells have the start.
+pub(crate) async fn is_shared(
+    on: &impl Source,
+    realm: &RealmId,
+    start: &str,
+    many: i64,
+) -> Result<bool, Error> {
+    Ok(number(on, ENTRIES, args![realm.as_str(), start, after(start), many]).await? == many)
 }
 
 /// How many users match.
@@ -233,14 +173,4 @@ fn filters(realm: &RealmId, query: &UserQuery, start: &str) -> Vec<Arg> {
     let mut args = conditions(realm, &UserQuery { search: None, ..query.clone() });
     args.extend(args![start, after(start)]);
     args
-}
-
-/// Where the texts with that start end.
-fn after(start: &str) -> String {
-    format!("{start}\u{10ffff}")
-}
-
-/// The user name that the start of an address has before its @.
-fn mailbox(start: &str) -> &str {
-    start.rsplit_once('@').map_or(start, |(mailbox, _)| mailbox)
 }

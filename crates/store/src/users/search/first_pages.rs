@@ -1,0 +1,116 @@
+//! The first pages of a start, by reads that are all bounded.
+//!
+//! Who has the start is found by his user name, or by another name: where few have such a one, in the indexes; where many
+//! have, on the start's shortlist or by a naming. Not all of those have it still, so each is looked at as he is now.
+
+use std::{collections::BTreeSet, sync::LazyLock};
+
+use keyraft_model::{RealmId, User};
+
+use super::{UserQuery, conditions, read, starts::is_full};
+use crate::{
+    Error, Source, Sql, Versioned, doc,
+    source::{Arg, args},
+    sql::statements,
+    users::{
+        ranges::{after, mailbox},
+        shortlists::{COMMON, LENGTH, namings::ANYBODY},
+    },
+};
+
+statements! {
+    // One statement: between two, a naming could go into the list and be seen in neither.
+    FIND_LISTED = concat!("SELECT true, doc FROM usr_shortlist WHERE realm_id = $1 AND prefix = $2 UNION ALL \
+                    SELECT false, username FROM (SELECT DISTINCT username FROM usr_naming WHERE realm_id = $1 \
+                    AND (username = '' OR ", starts!("email_key", "$2", "$3"), " OR ", starts!("first_key", "$2", "$3"),
+                   " OR ", starts!("last_key", "$2", "$3"), ") ORDER BY username LIMIT $4) AS named");
+    FIND_FEW = concat!("SELECT username, CAST(sum(count(*)) OVER () AS BIGINT) FROM ", entries!(),
+                       " GROUP BY username ORDER BY username LIMIT $5");
+    FIND_TOLD = concat!(told!("$4", "$5"), " ORDER BY username LIMIT $4");
+}
+
+/// A page of those among [`LENGTH`] user names who match.
+pub(crate) fn among() -> Sql {
+    static TEXT: LazyLock<String> = LazyLock::new(|| {
+        let names: Vec<_> = (17..).take(LENGTH.into()).map(|number| format!("${number}")).collect();
+        let (conditions, names) = (conditions!(), names.join(", "));
+        format!(
+            "SELECT doc, ver FROM usr WHERE {conditions} AND username IN ({names}) ORDER BY username LIMIT $15 OFFSET $16"
+        )
+    });
+    Sql::new(concat!(module_path!(), "::AMONG"), &TEXT)
+}
+
+/// Who may have a start by a name that his user name does not tell.
+#[derive(Default)]
+struct Candidates {
+    usernames: BTreeSet<String>,
+    /// So many of them may have lost it.
+    doubtful: usize,
+    /// Who follows this user name is not known; none where these are all.
+    last: Option<String>,
+}
+
+/// A page of the users that match; none where it lies too far behind, or a shortlist is still to be made.
+pub(super) async fn page(
+    on: &impl Source,
+    realm: &RealmId,
+    query: &UserQuery,
+    start: &str,
+    (first, max): (i64, i64),
+) -> Result<Option<Vec<Versioned<User>>>, Error> {
+    let Some(end) = u16::try_from(first.saturating_add(max)).ok().filter(|end| *end <= LENGTH) else {
+        return Ok(None);
+    };
+    let wanted = if query.is_search() { end } else { LENGTH };
+    let range = args![realm.as_str(), start, after(start)];
+    let candidates = match listed(on, &range).await? {
+        None => few(on, &range, wanted).await?,
+        listed => listed,
+    };
+    let Some(Candidates { mut usernames, doubtful, last }) = candidates else { return Ok(None) };
+    let wanted = u16::try_from(usize::from(wanted) + doubtful).unwrap_or(LENGTH).min(LENGTH);
+    for row in on.rows(FIND_TOLD, [range, args![i64::from(wanted), mailbox(start)]].concat()).await? {
+        usernames.insert(row.text(FIND_TOLD, 0)?);
+    }
+    let are_all = last.is_none() && usernames.len() < wanted.into();
+    let known = usernames.into_iter().take_while(|name| last.as_ref().is_none_or(|last| name <= last));
+    let mut names: Vec<_> = known.take(wanted.into()).map(Arg::Text).collect();
+    let Some(any) = names.first().cloned() else { return Ok(Some(Vec::new())) };
+    names.resize(LENGTH.into(), any);
+    let args = [conditions(realm, query), args![max, first], names].concat();
+    let page = read(on, among().planned_anew(), args).await?;
+    Ok((are_all || is_full(&page, max)).then_some(page))
+}
+
+/// Those of a start that has a shortlist.
+async fn listed(on: &impl Source, range: &[Arg]) -> Result<Option<Candidates>, Error> {
+    let mut found = Candidates::default();
+    for row in on.rows(FIND_LISTED, [range, &[Arg::Int(LENGTH.into())]].concat()).await? {
+        if row.bool(FIND_LISTED, 0)? {
+            // One that cannot be read is none.
+            let list: Vec<String> = doc::read(FIND_LISTED, &row, 1).unwrap_or_default();
+            found.last = list.last().cloned();
+            found.usernames.extend(list);
+        } else {
+            found.usernames.insert(row.text(FIND_LISTED, 1)?);
+            found.doubtful += 1;
+        }
+    }
+    Ok((found.last.is_some() && !found.usernames.contains(ANYBODY)).then_some(found))
+}
+
+/// The first of a start that is not common.
+async fn few(on: &impl Source, range: &[Arg], wanted: u16) -> Result<Option<Candidates>, Error> {
+    let mut found = Candidates::default();
+    for row in
+        on.rows(FIND_FEW, [range, &[Arg::Int(COMMON.into()), Arg::Int(wanted.into())]].concat()).await?
+    {
+        if row.int(FIND_FEW, 1)? == i64::from(COMMON) {
+            return Ok(None);
+        }
+        found.usernames.insert(row.text(FIND_FEW, 0)?);
+    }
+    found.last = found.usernames.last().filter(|_| found.usernames.len() == usize::from(wanted)).cloned();
+    Ok(Some(found))
+}

@@ -1,0 +1,120 @@
+//! Namings: names that somebody got or lost, noted in the same transaction and kept until the shortlists know of it.
+
+use keyraft_model::{RealmId, User};
+
+use super::Lists;
+use crate::{
+    Db, Error, Source as _, Sql, Tx, bulk,
+    source::{Arg, Row, args},
+    sql::statements,
+    users::search::{key, people},
+};
+
+statements! {
+    INSERT = "INSERT INTO usr_naming (realm_id, username, id, email_key, first_key, last_key) \
+              VALUES ($1, $2, $3, $4, $5, $6)";
+    REALMS = "SELECT id FROM realm WHERE EXISTS (SELECT 1 FROM usr_naming WHERE realm_id = realm.id) ORDER BY id";
+    OF_ANYBODY = "SELECT id FROM usr_naming WHERE realm_id = $1 AND username = ''";
+    FIND_ANYBODY = "SELECT id FROM usr_naming WHERE realm_id = $1 AND username = '' LIMIT 1";
+    NEXT = "SELECT n.username, n.email_key, n.first_key, n.last_key, n.id, \
+            coalesce(u.email_key, ''), coalesce(u.first_key, ''), coalesce(u.last_key, '') \
+            FROM (SELECT username, id, email_key, first_key, last_key FROM usr_naming \
+                  WHERE realm_id = $1 AND username > '' ORDER BY username LIMIT $2) AS n \
+            LEFT JOIN usr u ON u.realm_id = $1 AND u.username = n.username AND u.service_client_id = ''";
+    DELETE = "DELETE FROM usr_naming WHERE realm_id = $1 AND username = $2 AND id = $3";
+}
+
+/// The user name of a naming that stands for so many people that all lists are made anew. None is believed until then.
+pub(crate) const ANYBODY: &str = "";
+/// Namings that are worked in together.
+pub(super) const BATCH: u16 = 1_000;
+
+/// What a person is found by.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Names {
+    pub(super) username: String,
+    /// Address, first and last name, as they are searched.
+    pub(super) keys: [String; 3],
+}
+
+impl Names {
+    /// Those of a user as he is stored; a service account is found by none.
+    pub(crate) fn of(user: &User) -> Option<Self> {
+        user.service_account_client.is_none().then(|| Self {
+            username: user.username.clone(),
+            keys: [&user.email, &user.first_name, &user.last_name]
+                .map(|name| key(name.as_deref().unwrap_or_default())),
+        })
+    }
+
+    /// The same of a row: user name, the three keys, the client whose service account it is.
+    pub(crate) fn of_row(sql: Sql, row: &Row) -> Result<Option<Self>, Error> {
+        row.text(sql, 4)?.is_empty().then(|| Self::read(sql, row)).transpose()
+    }
+
+    fn read(sql: Sql, row: &Row) -> Result<Self, Error> {
+        Ok(Self { username: row.text(sql, 0)?, keys: keys(sql, row, 1)? })
+    }
+
+    fn into_row(self, realm: &RealmId) -> Vec<Arg> {
+        let [email, first, last] = self.keys;
+        args![realm.as_str(), self.username, rand::random_range(1..i64::MAX), email, first, last]
+    }
+}
+
+/// One that waits.
+#[derive(Debug, Default)]
+pub(super) struct Naming {
+    id: i64,
+    pub(super) noted: Names,
+    /// The keys of who has that user name now; empty ones where nobody has.
+    pub(super) now: [String; 3],
+}
+
+/// Notes that these names came or went.
+pub(crate) async fn note(
+    tx: &Tx,
+    realm: &RealmId,
+    names: impl IntoIterator<Item = Names>,
+) -> Result<(), Error> {
+    let mut rows: Vec<_> = names.into_iter().map(|names| names.into_row(realm)).collect();
+    if rows.len() > BATCH.into() && is_survey_cheaper(tx, realm, rows.len()).await? {
+        rows = vec![Names { username: ANYBODY.into(), ..Names::default() }.into_row(realm)];
+    }
+    bulk::insert(tx, INSERT, rows).await
+}
+
+/// Whether all lists had better be made anew than so many namings worked in: that is due anyway, or they are a hundredth
+/// of the realm.
+async fn is_survey_cheaper(tx: &Tx, realm: &RealmId, namings: usize) -> Result<bool, Error> {
+    let is_due = tx.row(FIND_ANYBODY, args![realm.as_str()]).await?.is_some();
+    Ok(is_due || usize::try_from(people(tx, realm).await? / 100).is_ok_and(|share| namings > share))
+}
+
+/// The realms where some wait.
+pub(super) async fn realms(db: &Db) -> Result<Vec<RealmId>, Error> {
+    db.rows(REALMS, args![]).await?.iter().map(|row| row.id(REALMS, 0)).collect()
+}
+
+/// All that stand for [`ANYBODY`].
+pub(super) async fn of_anybody(db: &Db, realm: &RealmId) -> Result<Vec<Naming>, Error> {
+    let rows = db.rows(OF_ANYBODY, args![realm.as_str()]).await?;
+    rows.iter().map(|row| Ok(Naming { id: row.int(OF_ANYBODY, 0)?, ..Naming::default() })).collect()
+}
+
+/// A batch of the others.
+pub(super) async fn batch(db: &Db, realm: &RealmId) -> Result<Vec<Naming>, Error> {
+    let read =
+        |row| Ok(Naming { noted: Names::read(NEXT, row)?, id: row.int(NEXT, 4)?, now: keys(NEXT, row, 5)? });
+    db.rows(NEXT.planned_anew(), args![realm.as_str(), i64::from(BATCH)]).await?.iter().map(read).collect()
+}
+
+/// Forgets these, and none that was noted since they were read.
+pub(super) async fn forget(lists: &Lists<'_>, namings: &[Naming]) -> Result<(), Error> {
+    let row = |naming: &Naming| args![lists.realm.as_str(), &naming.noted.username, naming.id];
+    lists.write(DELETE, &namings.iter().map(row).collect::<Vec<_>>()).await.map(|_| ())
+}
+
+fn keys(sql: Sql, row: &Row, from: usize) -> Result<[String; 3], Error> {
+    Ok([row.text(sql, from)?, row.text(sql, from + 1)?, row.text(sql, from + 2)?])
+}

@@ -1,0 +1,220 @@
+//! Pages of common starts are those of a plain sort, whatever was written and whenever the shortlists heard of it.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use keyraft_model::{RealmId, User};
+use keyraft_store::{
+    Db, Error, Source as _, UserQuery, realms, statements,
+    users::{self, NewUser, shortlists},
+};
+
+use crate::{support, user, with_realm};
+
+const STARTS: [&str; 12] =
+    ["m", "ma", "mar", "maria", "m\u{fc}", "m\u{fc}ller", "m\u{fc}ller1", "p", "p1", "z", "zed", "q"];
+
+/// A realm, and who is in it by user name.
+struct Crowd<'a> {
+    db: &'a Db,
+    realm: RealmId,
+    people: BTreeMap<String, User>,
+}
+
+/// User names stand in another order than numbers, and some tell the first name.
+fn person(number: usize) -> User {
+    let username =
+        format!("{}{}", if number.is_multiple_of(40) { "maria" } else { "p" }, number * 7_919 % 100_003);
+    User {
+        email: Some(format!("{}{username}@example.com", ["", "ma."][number % 2])),
+        first_name: Some(["maria", "maria", "mark"][number % 3].into()),
+        last_name: Some(format!("m\u{fc}ller{}", number % 7)),
+        enabled: !number.is_multiple_of(5),
+        ..user(&format!("id{number}"), &username)
+    }
+}
+
+fn zed(user: User) -> User {
+    User { email: None, first_name: Some("zed".into()), last_name: Some("zedler".into()), ..user }
+}
+
+impl<'a> Crowd<'a> {
+    async fn of(fresh: &'a support::Fresh) -> Self {
+        let mut crowd = Self { db: &fresh.db, realm: with_realm(fresh).await, people: BTreeMap::new() };
+        crowd.import((0..1_800).map(person).collect()).await;
+        crowd.tend().await;
+        crowd
+    }
+
+    async fn import(&mut self, people: Vec<User>) {
+        let new = |user| NewUser { user, credentials: &[], roles: &[], groups: &[], consents: &[] };
+        let new: Vec<_> = people.iter().map(new).collect();
+        self.db
+            .write(async |tx| users::insert_all(&tx, &self.realm, &new, true).await)
+            .await
+            .expect("inserts");
+        self.people.extend(people.into_iter().map(|user| (user.username.clone(), user)));
+    }
+
+    async fn add(&mut self, user: User) {
+        crate::add(self.db, &self.realm, &user).await;
+        self.people.insert(user.username.clone(), user);
+    }
+
+    /// Changes who stands at that place, or deletes him.
+    async fn change(&mut self, place: usize, change: impl Fn(User) -> Option<User>) {
+        let before = self.people.values().nth(place).expect("somebody").clone();
+        let after = change(before.clone());
+        let written = self.db.write(async |tx| {
+            let ver = users::find(&tx, &self.realm, &before.id).await?.expect("is there").ver;
+            match &after {
+                Some(user) => users::update(&tx, &self.realm, user, ver, true).await.map(|_| ()),
+                None => users::delete(&tx, &self.realm, &before.id).await.map(|_| ()),
+            }
+        });
+        written.await.expect("writes");
+        self.people.remove(&before.username);
+        self.people.extend(after.map(|user| (user.username.clone(), user)));
+    }
+
+    /// Pages are right before and after it.
+    async fn tend(&self) {
+        self.check().await;
+        shortlists::tend(self.db).await.expect("tends");
+        assert_eq!(self.count("SELECT 1 FROM usr_naming").await, 0);
+        self.check().await;
+    }
+
+    async fn check(&self) {
+        for start in STARTS {
+            for (enabled, first, max) in
+                [(None, 0, 100), (None, 190, 11), (None, 250, 6), (None, 255, 2), (Some(false), 3, 20)]
+            {
+                let query = UserQuery { search: Some(start.into()), enabled, ..UserQuery::default() };
+                let expected = self.with(start).filter(|user| enabled.is_none_or(|is| user.enabled == is));
+                let expected: Vec<_> = expected
+                    .skip(usize::from(first))
+                    .take(usize::from(max))
+                    .map(|user| user.username.as_str())
+                    .collect();
+                assert_eq!(
+                    self.page(&query, first, max).await,
+                    expected,
+                    "{start} from {first}, {enabled:?}"
+                );
+            }
+        }
+    }
+
+    fn with(&self, start: &str) -> impl Iterator<Item = &User> {
+        self.people.values().filter(move |user| {
+            let others = [&user.email, &user.first_name, &user.last_name].into_iter().flatten();
+            user.service_account_client.is_none()
+                && others.chain([&user.username]).any(|name| name.starts_with(start))
+        })
+    }
+
+    async fn page(&self, query: &UserQuery, first: u8, max: u8) -> Vec<String> {
+        let page = users::search(self.db, &self.realm, query, first.into(), max.into()).await.expect("reads");
+        page.into_iter().map(|user| user.value.username).collect()
+    }
+
+    /// Runs a statement behind the store's back, and says how many rows it brought.
+    async fn count(&self, text: &'static str) -> usize {
+        let mut sql = statements()[0];
+        sql.text = text;
+        self.db.write(async |tx| tx.rows(sql, Vec::new()).await).await.expect("runs").len()
+    }
+
+    /// Whether the second page of a start comes from a list: then it does not know of a user who was written unnoted.
+    async fn is_shortlisted(&self, start: &str) -> bool {
+        let query = UserQuery { search: Some(start.into()), ..UserQuery::default() };
+        let before = self.page(&query, 100, 101).await;
+        self.count("INSERT INTO usr VALUES ('r', '0', '0', '', '', '0', 'm\u{fc}ller1', 'maria', 'zed', '', 1, true, true, '{}', 1)").await;
+        let after = self.page(&query, 100, 101).await;
+        self.count("DELETE FROM usr WHERE id = '0'").await;
+        before.len() == 101 && before == after
+    }
+}
+
+#[tokio::test]
+async fn who_comes_goes_or_is_renamed_is_in_his_place_at_once() {
+    for fresh in support::each().await {
+        let mut crowd = Crowd::of(&fresh).await;
+        assert!(crowd.is_shortlisted("ma").await && !crowd.is_shortlisted("m\u{fc}ller1").await);
+
+        crowd.add(User { username: "a".into(), ..person(2_001) }).await;
+        crowd.add(User { username: "y".into(), ..person(2_002) }).await;
+        crowd
+            .add(User { username: "b".into(), service_account_client: Some("c".into()), ..person(2_003) })
+            .await;
+        crowd.change(1_500, |user| Some(User { username: "c".into(), ..user })).await;
+        for place in 60..70 {
+            crowd.change(place, |_| None).await;
+            crowd.change(place, |user| Some(zed(user))).await;
+        }
+        crowd.tend().await;
+        crowd.change(1, |user| Some(User { service_account_client: None, ..user })).await;
+        crowd.change(60, |user| Some(User { first_name: Some("maria".into()), ..user })).await;
+        crowd.import((3_000..3_200).map(person).collect()).await;
+        crowd.tend().await;
+
+        assert!(crowd.is_shortlisted("ma").await && crowd.is_shortlisted("m\u{fc}ller").await);
+    }
+}
+
+#[tokio::test]
+async fn lists_are_made_where_a_start_becomes_common_or_its_first_people_go() {
+    for fresh in support::each().await {
+        let mut crowd = Crowd::of(&fresh).await;
+
+        crowd.import((2_000..2_600).map(person).map(zed).collect()).await;
+        for _ in 0..120 {
+            crowd.change(0, |_| None).await;
+        }
+        assert!(!crowd.is_shortlisted("zed").await && !crowd.is_shortlisted("m\u{fc}").await);
+        crowd.tend().await;
+        assert!(crowd.is_shortlisted("zed").await && crowd.is_shortlisted("m\u{fc}").await);
+
+        // As a survey leaves them that was ended half-way.
+        crowd.count("DELETE FROM usr_shortlist WHERE prefix IN ('', 'm')").await;
+        crowd.add(User { username: "a".into(), ..person(2_700) }).await;
+        crowd.tend().await;
+        crowd.import((3_000..4_100).map(person).collect()).await;
+        crowd.tend().await;
+        assert!(crowd.is_shortlisted("m").await);
+
+        crowd.add(person(5_000)).await;
+        fresh.db.write(async |tx| realms::delete_whole(&tx, &crowd.realm).await).await.expect("deletes");
+        assert_eq!(crowd.count("SELECT 1 FROM usr_shortlist UNION ALL SELECT 1 FROM usr_naming").await, 0);
+    }
+}
+
+#[tokio::test]
+async fn nobody_is_missed_while_two_tend_and_one_writes() {
+    for fresh in support::each().await {
+        let mut crowd = Crowd::of(&fresh).await;
+        let tend = async |pause| loop {
+            let outcome = shortlists::tend(&fresh.db).await;
+            assert!(matches!(outcome, Ok(()) | Err(Error::Conflict { stale: true, .. })), "{outcome:?}");
+            tokio::time::sleep(Duration::from_millis(pause)).await;
+        };
+        let write = async {
+            crowd.import((2_000..3_100).map(person).collect()).await;
+            for number in 4_000..4_100 {
+                crowd.add(User { username: format!("a{number}"), ..person(number) }).await;
+                crowd.change(number % 211, |user| Some(zed(user))).await;
+                if number % 25 == 0 {
+                    crowd.check().await;
+                }
+            }
+        };
+
+        tokio::select! {
+            () = tend(70) => {}
+            () = tend(450) => {}
+            () = write => {}
+        }
+
+        crowd.tend().await;
+    }
+}
