@@ -38,6 +38,8 @@ const ALIVE: Sql = crate::migrate::PING;
 /// PostgreSQL compiles a plan that it believes to be costly. Among millions of users it believes that of searches in
 /// partial indexes, and compiles for a third of a second what it then runs in a millisecond.
 const NO_JIT: &str = "SET jit = off";
+/// By the same belief it starts processes to help, which takes 20 ms. A walk over a whole realm still gets them.
+const DEAR_WORKERS: &str = "SET parallel_setup_cost = 25000";
 
 /// The pool, since when its connections are good, and when one of them last brought an answer.
 #[derive(Clone, Debug)]
@@ -73,11 +75,14 @@ impl Lender {
         });
         let options = options.after_connect(|connection, _| {
             Box::pin(async move {
-                match connection.execute(NO_JIT).await {
-                    // A database that does not know the setting has no such compiler.
-                    Ok(_) | Err(sqlx::Error::Database(_)) => Ok(()),
-                    Err(error) => Err(error),
+                for setting in [NO_JIT, DEAR_WORKERS] {
+                    match connection.execute(setting).await {
+                        // A database that does not know the setting does no such thing.
+                        Ok(_) | Err(sqlx::Error::Database(_)) => {}
+                        Err(error) => return Err(error),
+                    }
                 }
+                Ok(())
             })
         });
         Self { pool: options.connect_lazy_with(to), suspicion, heard: Arc::default() }
