@@ -1,13 +1,13 @@
 //! What a client's scopes mean, worked out once: mappers compiled and sorted.
 //!
 //! A droppable cache. Plans hang on the very realm and client views they were made from, so a change to
-//! either, which makes a new view, can never meet an old plan.
+//! either, which makes a new view, can never meet an old plan. They keep no view alive: those hold keys and secrets.
 
 use std::collections::HashMap;
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, RwLock, Weak};
 
 use keyraft_core::{ClientView, RealmView};
-use keyraft_model::{ClientUuid, Hashing, RealmId, ScopeId};
+use keyraft_model::{Hashing, RealmId};
 
 use super::GrantedScopes;
 use crate::mappers::Mapper;
@@ -30,17 +30,17 @@ impl Plan {
     }
 }
 
-/// A client and the scopes that were granted to it.
-type Key = (ClientUuid, Vec<ScopeId>);
+/// The ids of a client and of the scopes that were granted to it, parted by NUL, which no stored text has.
+type Key = String;
 
 /// Plans of all realms.
 #[derive(Debug, Default)]
-pub struct Plans(RwLock<HashMap<RealmId, OfRealm>>);
+pub struct Plans(RwLock<HashMap<RealmId, OfRealm, Hashing>>);
 
 #[derive(Debug)]
 struct OfRealm {
-    realm: Arc<RealmView>,
-    plans: HashMap<Key, (Arc<ClientView>, Arc<Plan>), Hashing>,
+    realm: Weak<RealmView>,
+    plans: HashMap<Key, (Weak<ClientView>, Arc<Plan>), Hashing>,
 }
 
 impl Plans {
@@ -51,29 +51,34 @@ impl Plans {
         client: &Arc<ClientView>,
         scopes: &GrantedScopes<'_>,
     ) -> Arc<Plan> {
-        let key = (client.client.id.clone(), scopes.ids());
+        let ids = scopes.iter().map(|scope| scope.id.as_str());
+        let key = std::iter::once(client.client.id.as_str()).chain(ids).collect::<Vec<_>>().join("\0");
         if let Some(plan) = self.find(realm, client, &key) {
             return plan;
         }
         let plan = Arc::new(Plan::new(client, scopes));
         let mut realms = self.0.write().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let of_realm = realms
-            .entry(realm.realm.id.clone())
-            .or_insert_with(|| OfRealm { realm: Arc::clone(realm), plans: HashMap::default() });
-        if !Arc::ptr_eq(&of_realm.realm, realm) {
-            *of_realm = OfRealm { realm: Arc::clone(realm), plans: HashMap::default() };
+        let id = &realm.realm.id;
+        if !realms.get(id).is_some_and(|known| is(&known.realm, realm)) {
+            realms.retain(|other, known| other != id && known.realm.strong_count() > 0);
         }
+        let new = || OfRealm { realm: Arc::downgrade(realm), plans: HashMap::default() };
+        let of_realm = realms.entry(id.clone()).or_insert_with(new);
         if of_realm.plans.len() >= MAX_PLANS {
             of_realm.plans.clear();
         }
-        of_realm.plans.insert(key, (Arc::clone(client), Arc::clone(&plan)));
+        of_realm.plans.insert(key, (Arc::downgrade(client), Arc::clone(&plan)));
         plan
     }
 
     fn find(&self, realm: &Arc<RealmView>, client: &Arc<ClientView>, key: &Key) -> Option<Arc<Plan>> {
         let realms = self.0.read().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let of_realm = realms.get(&realm.realm.id).filter(|known| Arc::ptr_eq(&known.realm, realm))?;
+        let of_realm = realms.get(&realm.realm.id).filter(|known| is(&known.realm, realm))?;
         let (known, plan) = of_realm.plans.get(key)?;
-        Arc::ptr_eq(known, client).then(|| Arc::clone(plan))
+        is(known, client).then(|| Arc::clone(plan))
     }
+}
+
+fn is<T>(known: &Weak<T>, view: &Arc<T>) -> bool {
+    std::ptr::eq(known.as_ptr(), Arc::as_ptr(view))
 }
