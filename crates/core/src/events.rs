@@ -9,6 +9,8 @@ mod queue;
 
 pub(crate) use keep::prune;
 pub use keep::{AdminFilter, LONGEST_PAGE, write_behind};
+use std::{cell::RefCell, collections::BTreeMap};
+
 use keyraft_model::{Event, Realm};
 pub use keyraft_store::events::{Filter, Stored};
 
@@ -52,7 +54,7 @@ impl Events {
                 session = text(session_id), ip = text(ip_address), details = told(), "event"
             );
         }
-        count(kind.clone());
+        counter(kind.clone()).increment(1);
         self.keep(event);
     }
 
@@ -63,7 +65,7 @@ impl Events {
         if is_read || keep::keeps(realm, kind) {
             self.emit(&Event { kind: kind.to_owned(), ..event() });
         } else {
-            count(kind);
+            PASSED.with_borrow_mut(|known| known.entry(kind).or_insert_with(|| counter(kind)).increment(1));
         }
     }
 
@@ -77,6 +79,11 @@ impl Events {
     }
 }
 
-fn count(kind: impl Into<metrics::SharedString>) {
-    metrics::counter!("keyraft_user_events_total", "event" => kind.into()).increment(1);
+thread_local! {
+    /// Counters of successes that this thread has looked up: the recorder is there before the first.
+    static PASSED: RefCell<BTreeMap<&'static str, metrics::Counter>> = RefCell::default();
+}
+
+fn counter(kind: impl Into<metrics::SharedString>) -> metrics::Counter {
+    metrics::counter!("keyraft_user_events_total", "event" => kind.into())
 }

@@ -27,7 +27,8 @@ pub fn base64(bytes: &[u8]) -> String {
 
 /// Reads standard base64, white space skipped, padding optional: stored and pasted texts come in both ways.
 pub fn from_base64(text: &str) -> Option<Vec<u8>> {
-    let bare: String = text.chars().filter(|c| !c.is_ascii_whitespace()).collect();
+    let mut bare = text.to_owned();
+    bare.retain(|c| !c.is_ascii_whitespace());
     STANDARD_NO_PAD.decode(bare.trim_end_matches('=')).ok()
 }
 

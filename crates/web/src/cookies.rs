@@ -226,7 +226,7 @@ mod tests {
             admin: None,
             root: String::new(),
             at: keyraft_model::UnixMs(0),
-            device: String::new(),
+            user_agent: None,
         });
         CookieJar::read(&headers, &origin, &Realm { realm: "shop & co".into(), ..Realm::default() })
     }

@@ -3,7 +3,7 @@
 //! Shown to people who look for devices they do not know, and nothing is decided by it: whoever wants to
 //! pass for another browser can.
 
-use http::{HeaderMap, header};
+use http::HeaderValue;
 
 /// The session note that holds the name.
 pub const NOTE: &str = "device";
@@ -32,8 +32,8 @@ const SYSTEMS: [(&str, &str); 8] = [
 ];
 
 /// Browser and system as `Firefox/Linux`, or the first word of another program; empty when it says nothing.
-pub fn name(headers: &HeaderMap) -> String {
-    let agent = headers.get(header::USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+pub fn name(user_agent: Option<&HeaderValue>) -> String {
+    let agent = user_agent.and_then(|value| value.to_str().ok()).unwrap_or_default();
     let find = |table: &[(&str, &'static str)]| {
         table.iter().find(|(sign, _)| agent.contains(sign)).map(|(_, name)| *name)
     };
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     fn named(agent: &'static str) -> String {
-        name(&[(header::USER_AGENT, http::HeaderValue::from_static(agent))].into_iter().collect())
+        name(Some(&HeaderValue::from_static(agent)))
     }
 
     #[test]
@@ -71,6 +71,6 @@ mod tests {
     fn another_program_is_its_first_word_without_signs() {
         assert_eq!(named("curl/8.5.0"), "curl");
         assert_eq!(named("<script>alert(1)</script>"), "scriptalert1");
-        assert_eq!(name(&HeaderMap::new()), "");
+        assert_eq!(name(None), "");
     }
 }

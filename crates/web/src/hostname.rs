@@ -12,7 +12,7 @@ use http::{HeaderMap, Uri, header};
 use url::Url;
 
 use crate::extract::{Names, RequestOrigin};
-use crate::{device, time};
+use crate::time;
 
 /// Settings of names and proxies, one for the whole server.
 #[derive(Clone, Debug, Default)]
@@ -84,7 +84,7 @@ impl Hostname {
             (_, asked) => asked,
         };
         let path = self.relative_path.trim_end_matches('/');
-        let seen = host.map(|host| format!("{scheme}://{}{path}", without_default_port(&host, scheme)));
+        let seen = host.map(|host| [scheme, "://", without_default_port(&host, scheme), path].concat());
         let backchannel = match (self.backchannel_dynamic, &seen) {
             (true, Some(seen)) => Some(seen.clone()),
             (true, None) => return Err(OriginError::BadHost),
@@ -97,7 +97,7 @@ impl Hostname {
         };
         let admin = self.admin.as_ref().map(|url| based(url, path));
         let root = path.to_owned();
-        let (at, device) = (time::now(), device::name(headers));
+        let (at, user_agent) = (time::now(), headers.get(header::USER_AGENT).cloned());
         Ok(RequestOrigin::from(Names {
             client_ip: told.client,
             https: base.starts_with("https:"),
@@ -106,7 +106,7 @@ impl Hostname {
             admin,
             root,
             at,
-            device,
+            user_agent,
         }))
     }
 
@@ -245,7 +245,7 @@ fn without_default_port<'a>(host: &'a str, scheme: &str) -> &'a str {
 /// A configured base with the path below which we serve; a path in the URL itself replaces it.
 fn based(url: &Url, path: &str) -> String {
     let text = url.as_str().trim_end_matches('/');
-    if url.path() == "/" { format!("{text}{path}") } else { text.to_owned() }
+    if url.path() == "/" { [text, path].concat() } else { text.to_owned() }
 }
 
 impl IpRange {

@@ -117,8 +117,7 @@ impl<R: RealmSource> Service<Request> for Around<R> {
 
     fn call(&mut self, request: Request) -> Self::Future {
         let kit = &self.kit;
-        let is_public = is_public(request.uri().path(), &kit.hostname.relative_path);
-        if is_public || kit.realms.is_informed() {
+        if kit.realms.is_informed() || is_public(request.uri().path(), &kit.hostname.relative_path) {
             return self.serve(request, true);
         }
         let mut around = self.clone();

@@ -4,6 +4,8 @@
 //! The `uri` is the route's pattern, never what was asked: a stranger's paths must not make new series.
 
 use std::{
+    cell::RefCell,
+    collections::HashMap,
     convert::Infallible,
     sync::LazyLock,
     task::{Context, Poll},
@@ -17,7 +19,8 @@ use axum::{
 };
 use futures::future::BoxFuture;
 use http::{Method, StatusCode};
-use metrics::{Gauge, Label, describe_gauge, describe_histogram, gauge, histogram};
+use keyraft_model::Hashing;
+use metrics::{Gauge, Histogram, Label, describe_gauge, describe_histogram, gauge, histogram};
 use tower::Service;
 
 const REQUESTS: &str = "http_server_requests_seconds";
@@ -63,13 +66,30 @@ impl Service<Request> for Measured {
 }
 
 fn record(method: &'static str, uri: &str, status: StatusCode, began: Instant) {
+    type OfRoute = Vec<(&'static str, StatusCode, Histogram)>;
+    thread_local! {
+        /// Series that this thread has looked up: the recorder wants their labels made anew and a lock for that.
+        static KNOWN: RefCell<HashMap<String, OfRoute, Hashing>> = RefCell::default();
+    }
+    KNOWN.with_borrow_mut(|known| {
+        let mut of_route = known.get(uri).into_iter().flatten();
+        if let Some((.., series)) = of_route.find(|known| (known.0, known.1) == (method, status)) {
+            return series.record(began.elapsed());
+        }
+        let series = series(method, uri, status);
+        series.record(began.elapsed());
+        known.entry(uri.to_owned()).or_default().push((method, status, series));
+    });
+}
+
+fn series(method: &'static str, uri: &str, status: StatusCode) -> Histogram {
     let labels = vec![
         Label::from_static_parts("method", method),
         Label::from_static_parts("outcome", outcome(status)),
         Label::new("status", status.as_str().to_owned()),
         Label::new("uri", uri.to_owned()),
     ];
-    histogram!(REQUESTS, labels).record(began.elapsed());
+    histogram!(REQUESTS, labels)
 }
 
 /// A request in progress; dropped also when the caller hangs up midway.

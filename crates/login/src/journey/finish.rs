@@ -115,8 +115,9 @@ impl Journey {
         let realm = &self.browser.realm;
         let remember_me = self.tab.remember_me && realm.realm.remember_me;
         let mut notes = grant.notes;
-        if !self.browser.origin.device.is_empty() {
-            notes.insert(device::NOTE.into(), self.browser.origin.device.clone());
+        let device = device::name(self.browser.origin.user_agent.as_ref());
+        if !device.is_empty() {
+            notes.insert(device::NOTE.into(), device);
         }
         notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
         notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));

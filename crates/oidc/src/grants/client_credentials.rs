@@ -25,7 +25,7 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     if !client.service_accounts_enabled {
         return Err(GrantError::ServiceAccountOff);
     }
-    let scope = request.requested_scopes()?.all();
+    let scopes = request.requested_scopes()?;
     let user = request.oidc.service_account(&request.asked.realm, &client.id).await?;
     let user = user.filter(|user| user.user.enabled).ok_or(GrantError::UserDisabled)?;
     let ip = request.asked.ip();
@@ -37,13 +37,14 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     .into_iter()
     .collect();
     let session = if client.is_attribute("client_credentials.use_refresh_token") {
-        Some(start(&request, &user, &scope, notes.clone(), ip).await?)
+        Some(start(&request, &user, &scopes.all(), notes.clone(), ip).await?)
     } else {
         None
     };
     Ok(Authorization {
         grant: GrantType::ClientCredentials,
-        scope,
+        // Default scopes need no word.
+        scope: request.params.standard("scope").unwrap_or_default().to_owned(),
         narrowed: None,
         now: match &session {
             Some((_, now)) => *now,

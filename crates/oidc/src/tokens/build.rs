@@ -73,7 +73,7 @@ impl<'a> TokenBuilder<'a> {
     /// An access token.
     pub fn access_token(&self, kind: AccessTokenType, id: &str, scope: &'a str, end: UnixMs) -> Claims<'a> {
         let weight = if self.is_lightweight { "lt" } else { "rt" };
-        let jti = format!("{}{weight}{}:{id}", kind.session, kind.grant);
+        let jti = [kind.session, weight, kind.grant, ":", id].concat();
         let typ = if self.key.is_some() { "DPoP" } else { bearer_type(self.context.client) };
         let mut claims = self.base(typ, jti.into(), end);
         claims.scope = Some(scope.into());

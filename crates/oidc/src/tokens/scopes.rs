@@ -195,7 +195,8 @@ fn is_certain(scope: &ClientScope, words: &[String]) -> bool {
 /// The words that ask for certain organizations, each once.
 fn certain(scopes: &[&ClientScope], requested: &str) -> Vec<String> {
     let mut certain: Vec<String> = Vec::new();
-    let is_one = |word: &&str| scopes.iter().any(|scope| organizations::is_word_of(scope, word));
+    let is_one =
+        |word: &&str| word.contains(':') && scopes.iter().any(|scope| organizations::is_word_of(scope, word));
     for word in scope::words(requested).filter(is_one) {
         if certain.iter().all(|known| known != word) {
             certain.push(word.to_owned());

@@ -50,8 +50,8 @@ pub struct Names {
     pub root: String,
     /// When the request came by this node's clock: for pages. Sessions live by the log's clock.
     pub at: UnixMs,
-    /// What the caller's browser calls itself ([`crate::device`]); empty when it says nothing.
-    pub device: String,
+    /// What the caller's browser calls itself ([`crate::device`]).
+    pub user_agent: Option<http::HeaderValue>,
 }
 
 /// What a path segment may hold unescaped (RFC 3986 section 3.3).
@@ -76,7 +76,7 @@ const SEGMENT: &AsciiSet = &CONTROLS
 
 /// A name as a path segment of a URL.
 pub fn segment(name: &str) -> String {
-    utf8_percent_encode(name, SEGMENT).to_string()
+    utf8_percent_encode(name, SEGMENT).collect()
 }
 
 /// A text as the value of a query's parameter: everything but letters, digits and `-._~` is escaped.
@@ -106,7 +106,7 @@ impl Names {
 
     /// The issuer of a realm: `{base}/realms/{realm}`.
     pub fn issuer(&self, realm: &Realm) -> String {
-        format!("{}/realms/{}", self.realm_base(realm), segment(&realm.realm))
+        [self.realm_base(realm), "/realms/", &segment(&realm.realm)].concat()
     }
 
     /// Where servers reach a realm: the issuer, unless back-channel names follow the request.
@@ -172,7 +172,7 @@ mod tests {
             admin: None,
             root: String::new(),
             at: UnixMs(0),
-            device: String::new(),
+            user_agent: None,
         });
         let mut realm = Realm { realm: "a b/ü".into(), ..Realm::default() };
         assert_eq!(origin.issuer(&realm), "https://id.example/realms/a%20b%2F%C3%BC");
