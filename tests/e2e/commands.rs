@@ -5,6 +5,7 @@ use keyraft_harness::{Agent, Keyraft, code_now, free_port};
 use serde_json::json;
 
 use crate::{
+    factors::{by_count, code_of, with_counter},
     login::try_password,
     shop::{Shop, parameter},
 };
@@ -25,8 +26,9 @@ impl Counted {
 
     async fn commands(&self) -> Result<u64> {
         let text = self.keyraft.http().get(&self.metrics).send().await?.text().await?;
-        let count = text.lines().find_map(|line| line.strip_prefix("keyraft_session_commands_total "));
-        Ok(count.unwrap_or("0").parse()?)
+        let count =
+            |name| text.lines().find_map(|line| line.strip_prefix(name)).unwrap_or("0").parse::<u64>();
+        Ok(count("keyraft_session_commands_total ")? + count("keyraft_change_commands_total ")?)
     }
 
     /// Takes a step, which must write exactly so many.
@@ -156,6 +158,28 @@ async fn a_one_time_code_is_no_command_of_its_own() -> Result<()> {
         ];
         assert_eq!(server.writes(login, "both factors", shop.token(&both)).await?.status, 200);
         assert_eq!(shop.token(&both).await?.refusal(), (400, "invalid_grant"));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_counted_code_is_no_command_of_its_own_and_stays_spent() -> Result<()> {
+    let server = Counted::start().await?;
+    for (name, is_protected, login) in [("plain", false, 1), ("protected", true, 2)] {
+        let realm = server.keyraft.realm(name, json!({ "bruteForceProtected": is_protected })).await?;
+        let (shop, alice) = (Shop::open(&realm, "shop").await?, with_counter(&realm).await?);
+        let mut agent = Agent::new(&server.keyraft);
+        let page = agent.open(&shop.authorize(&[])?).await?;
+        let mut form = try_password(&mut agent, &page, "alice", &alice.password).await?.form()?;
+        form.fill("otp", &code_of(0));
+
+        parameter(&server.writes(login, "second factor", agent.send(&form)).await?.url, "code")?;
+        for count in [1, 2, 4] {
+            assert_eq!(server.writes(login, "both factors", by_count(&shop, &alice, count)).await?, 200);
+        }
+
+        server.keyraft.crash().await?;
+        assert_eq!([by_count(&shop, &alice, 4).await?, by_count(&shop, &alice, 5).await?], [400, 200]);
     }
     Ok(())
 }

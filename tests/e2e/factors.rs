@@ -1,7 +1,7 @@
 //! Ways of signing in beyond name and password on one page.
 
 use anyhow::Result;
-use keyraft_harness::{Agent, Answer, Keyraft, base32, code_at, code_now};
+use keyraft_harness::{Agent, Answer, Person, Realm, base32, code_at, code_now};
 use serde_json::json;
 
 use crate::{
@@ -14,13 +14,12 @@ use crate::{
 const SECRET: &str = "it is twenty chars..";
 
 /// The code of a counter (RFC 4226): that of the time step of the same number.
-fn code_of(counter: u64) -> String {
+pub(crate) fn code_of(counter: u64) -> String {
     code_at(&base32(SECRET.as_bytes()), counter * 30)
 }
 
 /// Alice, whose device counts instead of looking at the clock.
-async fn with_counter(keyraft: &Keyraft) -> Result<(keyraft_harness::Realm<'_>, String)> {
-    let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
+pub(crate) async fn with_counter(realm: &Realm<'_>) -> Result<Person> {
     let data = json!({ "subType": "hotp", "digits": 6, "counter": 0, "period": 30, "algorithm": "HmacSHA1" });
     let password = "alice likes long walks";
     let credentials = json!([
@@ -28,14 +27,27 @@ async fn with_counter(keyraft: &Keyraft) -> Result<(keyraft_harness::Realm<'_>, 
         { "type": "otp", "userLabel": "fob", "secretData": json!({ "value": SECRET }).to_string(),
           "credentialData": data.to_string() },
     ]);
-    realm.person_with("alice", json!({ "credentials": credentials })).await?;
-    Ok((realm, password.to_owned()))
+    let alice = realm.person_with("alice", json!({ "credentials": credentials })).await?;
+    Ok(Person { password: password.to_owned(), ..alice })
+}
+
+/// The status of a direct grant with the code of that counter.
+pub(crate) async fn by_count(shop: &Shop<'_>, person: &Person, counter: u64) -> Result<u16> {
+    let code = code_of(counter);
+    let form = [
+        ("grant_type", "password"),
+        ("username", &person.name),
+        ("password", &person.password),
+        ("totp", &code),
+    ];
+    Ok(shop.token(&form).await?.status)
 }
 
 #[tokio::test]
 async fn each_count_signs_in_once_in_a_browser() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, password) = with_counter(&keyraft).await?;
+    let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
+    let password = with_counter(&realm).await?.password;
     let shop = Shop::open(&realm, "shop").await?;
     let give = async |agent: &mut Agent, page: &Answer, counter: u64| {
         let mut form = page.form()?;
@@ -62,15 +74,34 @@ async fn each_count_signs_in_once_in_a_browser() -> Result<()> {
 #[tokio::test]
 async fn each_count_is_taken_once_by_direct_grant() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, password) = with_counter(&keyraft).await?;
+    let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
+    let alice = with_counter(&realm).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let ask = async |counter: u64| {
-        let (name, code) = ("alice", code_of(counter));
-        let form = [("grant_type", "password"), ("username", name), ("password", &password), ("totp", &code)];
-        anyhow::Ok(shop.token(&form).await?.status)
-    };
+    let ask = |counter| by_count(&shop, &alice, counter);
 
     assert_eq!([ask(0).await?, ask(0).await?, ask(1).await?, ask(0).await?], [200, 400, 200, 400]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn counts_that_race_are_taken_once_and_the_counter_is_past_all_of_them() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if !keyraft.is_own() {
+        return Ok(()); // the original does not promise it
+    }
+    let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, with_counter(&realm).await?);
+    let ask = |counter| by_count(&shop, &alice, counter);
+
+    for low in (0..40).step_by(2) {
+        let (a, b, c, d) = tokio::try_join!(ask(low), ask(low + 1), ask(low), ask(low + 1))?;
+
+        assert!(matches!((a.max(c), b.min(d), b.max(d)), (400, 200, 400)), "{low}: {a} {b} {c} {d}");
+        let shown = keyraft.read(&realm.path(&format!("/users/{}/credentials", alice.id))).await?;
+        let fob = shown.as_array().into_iter().flatten().find(|held| held["type"] == "otp");
+        let data = fob.and_then(|fob| fob["credentialData"].as_str()).unwrap_or_default();
+        assert_eq!(serde_json::from_str::<serde_json::Value>(data)?["counter"], low + 2);
+    }
     Ok(())
 }
 

@@ -11,7 +11,7 @@ use crate::{context::Context, error::Error, json, reply::Reply, representation};
 /// `GET …/credentials`: how each is checked, never what it is.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let held = cx.core.credentials(&cx.realm.realm.id, &record.user.id).await?;
+    let held = cx.core.counted_credentials(&cx.realm.realm.id, &record.user.id).await?;
     let shown = held.iter().filter(|credential| credential.kind != PASSWORD_HISTORY);
     Ok(Reply::Json(shown.map(|credential| Value::Object(representation::credential(credential))).collect()))
 }

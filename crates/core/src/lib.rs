@@ -22,6 +22,7 @@ pub mod conditions;
 pub mod consent_screen;
 pub mod contents;
 pub mod copies;
+mod counters;
 pub mod credentials;
 mod devices;
 mod error;

@@ -29,6 +29,7 @@ impl Log {
     pub(crate) async fn tell(&self, changes: &[Change]) -> Result<(), keyraft_cluster::Error> {
         for changes in changes.chunks(AT_ONCE) {
             let entries = changes.iter().map(entry).collect();
+            metrics::counter!("keyraft_change_commands_total").increment(1);
             self.0.write(Command::Changed { entries }).await?;
         }
         Ok(())

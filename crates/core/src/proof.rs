@@ -21,6 +21,9 @@ use crate::{
 /// The longest password that is looked at, in bytes.
 pub const MAX_PASSWORD: usize = 1024;
 
+/// How long the log knows of a spent count as well, should the database lose its last writes.
+const COUNT_MARKED: DurationMs = DurationMs::from_secs(3600);
+
 /// How a proof ended.
 #[derive(Debug)]
 pub enum Proof {
@@ -249,28 +252,21 @@ impl Core {
         let otp = Otp::from_keycloak(&credential.credential_data, &credential.secret_data)
             .map_err(|error| self.unusable(realm, &user.user, credential, &error))?;
         let view = self.sessions.view().await?;
-        match otp.parameters().sub_type {
+        let step = match otp.parameters().sub_type {
             OtpKind::Totp => {
                 let now_secs = view.now().secs().unsigned_abs();
                 let Some(step) = otp.matched_step(&code, now_secs, window) else { return Ok(None) };
-                let step = step_to_take(realm, user, credential, &otp, step);
-                let is_used = step.as_ref().is_some_and(|(key, _)| view.is_taken(key));
-                Ok((!is_used).then(|| RightAttempt { reservation: None, step: step.map(Box::new) }))
+                step_to_take(realm, user, credential, &otp, step)
             }
             OtpKind::Hotp => {
-                let Some(counter) = otp.matched_counter(&code, window) else { return Ok(None) };
-                let lifespan = DurationMs::from_secs(3600);
-                if !self.sessions.take_once(once(realm, user, credential, counter), lifespan).await? {
-                    return Ok(None);
-                }
-                let mut next = otp;
-                next.set_counter(counter + 1);
-                let renewed = Credential { credential_data: next.credential_data(), ..credential.clone() };
-                // Stored before the answer: a counter that falls back would take an old code again.
-                self.replace_credential(&realm.realm.id, &user.user.id, credential, &renewed).await?;
-                Ok(Some(RightAttempt::default()))
+                // Stored before the answer: such a code never grows old, so a counter that fell back would take it again.
+                let spent = self.spend_count(&realm.realm.id, &user.user.id, &credential.id, (&code, window));
+                let Some(count) = Box::pin(spent).await? else { return Ok(None) };
+                Some((once(realm, user, credential, count), COUNT_MARKED))
             }
-        }
+        };
+        let is_used = step.as_ref().is_some_and(|(key, _)| view.is_taken(key));
+        Ok((!is_used).then(|| RightAttempt { reservation: None, step: step.map(Box::new) }))
     }
 
     /// Takes a time step of a TOTP credential; `false` where it was taken before and the realm allows no reuse (RFC 6238

@@ -216,6 +216,8 @@ impl Core {
 
     /// The credentials of a user, in the order in which they are offered.
     ///
+    /// Counters in them may be of the past; see [`Core::counted_credentials`].
+    ///
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn credentials(&self, realm: &RealmId, user: &UserId) -> Result<Vec<Credential>, Error> {

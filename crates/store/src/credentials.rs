@@ -105,11 +105,26 @@ pub async fn update(
     credential: &Credential,
     ver: i64,
 ) -> Result<i64, Error> {
+    let ver = update_untold(tx, realm, user, credential, ver).await?;
+    touch(tx, realm, user);
+    Ok(ver)
+}
+
+/// As [`update`], and no cache hears of it: for what is never read from one.
+///
+/// # Errors
+/// As [`update`].
+pub async fn update_untold(
+    tx: &Tx,
+    realm: &RealmId,
+    user: &UserId,
+    credential: &Credential,
+    ver: i64,
+) -> Result<i64, Error> {
     let id = credential.id.as_str();
     let doc = doc::write_sealed(tx.sealer(), "credential", &key(realm, user, id), credential)?;
     let args = args![realm.as_str(), user.as_str(), id, ver, &credential.kind, credential.priority, doc];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
-    touch(tx, realm, user);
     row.int(UPDATE, 0)
 }
 

@@ -157,7 +157,7 @@ async fn is_level_enough(call: &Call, kind: &str) -> Result<bool, Error> {
 }
 
 async fn held(call: &Call) -> Result<Vec<Credential>, Error> {
-    call.core.credentials(&call.bearer.realm.realm.id, &call.bearer.user.user.id).await
+    call.core.counted_credentials(&call.bearer.realm.realm.id, &call.bearer.user.user.id).await
 }
 
 fn missing() -> Refusal {

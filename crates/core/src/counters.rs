@@ -1,0 +1,67 @@
+//! Counters of HOTP devices (RFC 4226): the database alone knows them (record 34).
+//!
+//! Moving one is not told to the log, so the counter in a cached credential may be of the past.
+
+use keyraft_crypto::otp::{Otp, OtpKind};
+use keyraft_model::{Credential, CredentialId, RealmId, UserId};
+use keyraft_store::credentials;
+
+use crate::{Core, Error, away::ask};
+
+impl Core {
+    /// As [`Core::credentials`], with counters as they stand.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn counted_credentials(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+    ) -> Result<Vec<Credential>, Error> {
+        let held = self.credentials(realm, user).await?;
+        if held.iter().all(|credential| counting(credential).is_none()) {
+            return Ok(held);
+        }
+        let listed = ask(credentials::list(&self.store, realm, user)).await?;
+        Ok(listed.into_iter().map(|found| found.value).collect())
+    }
+
+    /// Moves a counter past a code and says which count that was; `None`: it is wrong, or was used.
+    pub(crate) async fn spend_count(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        id: &CredentialId,
+        (code, window): (&str, u32),
+    ) -> Result<Option<u64>, Error> {
+        let spend = |held: &Credential| if held.id == *id { past(held, code, window) } else { None };
+        // A guess opens no transaction.
+        if self.counted_credentials(realm, user).await?.iter().all(|held| spend(held).is_none()) {
+            return Ok(None);
+        }
+        self.write(async |tx| {
+            for held in credentials::list(&tx, realm, user).await? {
+                // Compared again with the row that is replaced: another login may have moved it.
+                if let Some((count, moved)) = spend(&held.value) {
+                    credentials::update_untold(&tx, realm, user, &moved, held.ver).await?;
+                    return Ok(Some(count));
+                }
+            }
+            Ok::<_, Error>(None)
+        })
+        .await
+    }
+}
+
+fn counting(credential: &Credential) -> Option<Otp> {
+    let otp = Otp::from_keycloak(&credential.credential_data, &credential.secret_data).ok()?;
+    (credential.kind == "otp" && otp.parameters().sub_type == OtpKind::Hotp).then_some(otp)
+}
+
+/// The count of a code, and the credential once that is spent.
+fn past(credential: &Credential, code: &str, window: u32) -> Option<(u64, Credential)> {
+    let mut otp = counting(credential)?;
+    let count = otp.matched_counter(code, window)?;
+    otp.set_counter(count.checked_add(1)?);
+    Some((count, Credential { credential_data: otp.credential_data(), ..credential.clone() }))
+}
