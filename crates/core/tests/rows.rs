@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 use keyraft_cluster::{
     Cluster,
     backing::{Backing, Whose},
-    command::{AttachClient, NewClientSession, NewCode, RedeemCode, Redemption, StartSession},
+    command::{AttachClient, Command, NewClientSession, NewCode, RedeemCode, Redemption, StartSession},
     handle,
     session::{Kind, Limits, Notes, UserSession},
 };
@@ -273,6 +273,35 @@ async fn an_older_copy_of_the_database_is_noticed_and_written_again() {
     let realm = core.realm("lab").await.expect("reads").expect("is");
     assert!(core.sessions.find(&realm, &old.sid, Kind::Online).await.expect("reads").is_none());
     assert!(core.sessions.find(&realm, &new.sid, Kind::Online).await.expect("reads").is_some());
+    stop(core).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_row_that_the_database_refuses_holds_up_no_other() {
+    let folder = Folder::new();
+    let place = Place::File(folder.join("k.db"));
+    fill(&store(&place).await).await;
+    let core = node(&place, &folder.join("node"), None).await;
+    // No database takes a NUL: a session, an end and a fence.
+    sign_in(&core, "a\0", None).await;
+    let ended = sign_in(&core, "b\0", None).await;
+    core.sessions.end(&ended.sid, Kind::Online).await.expect("ends");
+    core.sessions.end_of_user(&lab(), &"c\0".into()).await.expect("ends");
+    let only_they_wait = async || {
+        let view = core.sessions.view().await.expect("views");
+        view.dirty_count() == 3 && !view.loads_held()
+    };
+
+    for number in 0..20 {
+        sign_in(&core, &format!("user-{number}"), None).await;
+    }
+    within(Duration::from_secs(5), "the others are flushed", only_they_wait).await;
+    let (memory, stored) = both(&core).await;
+    assert_eq!((memory.len(), stored.len()), (21, 20));
+
+    let position = core.sessions.view().await.expect("views").persisted();
+    core.cluster.write(Command::Restored { position }).await.expect("answers");
+    within(Duration::from_secs(30), "the others are written again", only_they_wait).await;
     stop(core).await;
 }
 

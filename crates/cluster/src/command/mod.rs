@@ -275,4 +275,9 @@ pub enum Command {
     /// Takes the time step of a one-time code and does what it was typed for, both or neither. The answer is that of what
     /// follows, or `Taken(false)`.
     TakeStep(Box<TakeStep>),
+    /// Makes rows that the database refuses changes of now, so that writing everything again does not wait for them.
+    Postpone {
+        /// Which rows; they stay dirty.
+        keys: Vec<RowKey>,
+    },
 }

@@ -52,6 +52,7 @@ impl State {
             Change::Fence(scope, kind) => self.fence(scope, kind),
             Change::Durable(durable) => self.set_durable(durable),
             Change::Persisted { rows, position } => self.note_persisted(&rows, position),
+            Change::Postpone(key) => self.postpone(key),
             Change::Evict { sid, kind } => self.evict((sid, kind)),
             Change::Load { sid, session, version } => self.load(sid, &session, version),
             Change::Absent { sid, kind } => self.note_absence((sid, kind)),

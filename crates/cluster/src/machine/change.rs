@@ -40,6 +40,8 @@ pub(crate) enum Change {
     Durable(Durability),
     /// Notes what the database holds.
     Persisted { rows: Vec<(RowKey, Version)>, position: Version },
+    /// Takes a dirty row out of what a restored database waits for.
+    Postpone(RowKey),
     /// Drops a session from memory; its row stands for it.
     Evict { sid: Sid, kind: Kind },
     /// Brings a session back into memory.

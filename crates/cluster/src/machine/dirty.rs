@@ -24,9 +24,12 @@ pub(crate) enum Rank {
     Rest,
 }
 
+/// One change that is to be written.
+pub(crate) type Waiting = (Rank, Version, DirtyKey);
+
 /// See the head of this file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Dirty(BTreeSet<(Rank, Version, DirtyKey)>);
+pub(crate) struct Dirty(BTreeSet<Waiting>);
 
 impl Dirty {
     /// Adds a change; says whether it is new.
@@ -42,6 +45,11 @@ impl Dirty {
     /// The changes, the most urgent first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Rank, Version, &DirtyKey)> {
         self.0.iter().map(|(rank, version, key)| (*rank, *version, key))
+    }
+
+    /// Whether that change still waits.
+    pub(crate) fn contains(&self, change: &Waiting) -> bool {
+        self.0.contains(change)
     }
 
     /// How many there are.

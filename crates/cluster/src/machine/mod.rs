@@ -16,6 +16,7 @@ pub(crate) mod image;
 pub(crate) mod names;
 pub(crate) mod origins;
 pub(crate) mod packed;
+mod postpone;
 pub(crate) mod record;
 pub(crate) mod rows;
 pub(crate) mod skips;

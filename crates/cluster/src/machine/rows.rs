@@ -183,7 +183,7 @@ impl State {
     }
 
     /// Makes a standing session dirty, as of that version.
-    fn make_dirty(&mut self, key: SessionKey, version: Version) {
+    pub(super) fn make_dirty(&mut self, key: SessionKey, version: Version) {
         let Some(row) = self.slot(key.0.slot()).sessions.get(&key).map(|session| session.row) else { return };
         if row.is_dirty {
             self.dirty.remove(Rank::Rest, row.version, DirtyKey::Session(key.0, key.1));
@@ -332,7 +332,8 @@ impl State {
             .collect()
     }
 
-    fn row_of(&self, rank: Rank, version: Version, key: &DirtyKey) -> Option<Row> {
+    /// The row of a change.
+    pub(crate) fn row_of(&self, rank: Rank, version: Version, key: &DirtyKey) -> Option<Row> {
         let now = self.clock;
         match key {
             DirtyKey::Session(sid, kind) if rank == Rank::End => {

@@ -87,6 +87,10 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         Command::SettleNotices { settled } => outbox::settle(state, settled),
         Command::TakeLease { job, holder, lifespan } => leases::take(state, job, holder, *lifespan),
         Command::ReleaseLease { job, holder } => leases::release(state, job, holder),
+        Command::Postpone { keys } => {
+            let changes = keys.iter().cloned().map(Change::Postpone).collect();
+            Decision { outcome: Outcome::Done { now: state.clock }, changes }
+        }
         Command::Changed { entries } => {
             let change = Change::Changed(entries.clone());
             Decision::with(Outcome::Done { now: state.clock }, change)

@@ -7,13 +7,13 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{ALONE, BATCH, CHECK, GATHER, MARKED, PAUSE};
+use super::{ALONE, CHECK, GATHER, MARKED, PAUSE, sieve::Sieve};
 use crate::{
     Error, View,
     backing::{Backing, BackingError, Batch, Flushed},
     command::{Command, Durability, MarkPersisted, Outcome},
     engine::proposer::Proposer,
-    machine::Body,
+    machine::{Body, dirty::Waiting},
     row::{Row, RowKey, Version},
     shared::{Shared, as_f64},
 };
@@ -23,6 +23,7 @@ pub(super) struct Writer {
     pub(super) proposer: Arc<Proposer>,
     shared: Arc<Shared>,
     pub(super) backing: Arc<dyn Backing>,
+    sieve: Sieve,
     checked: Option<Instant>,
     /// Since when there has been something to write.
     behind: Option<Instant>,
@@ -43,7 +44,9 @@ pub(super) enum Stopped {
 
 /// What the state says that a round needs.
 struct Due {
+    changes: Vec<Waiting>,
     rows: Vec<Row>,
+    is_more: bool,
     version: Version,
     flushed: Version,
     is_redoing: bool,
@@ -51,7 +54,16 @@ struct Due {
 
 impl Writer {
     pub(super) fn new(proposer: Arc<Proposer>, shared: Arc<Shared>, backing: Arc<dyn Backing>) -> Self {
-        Self { proposer, shared, backing, checked: None, behind: None, evicted_to: 0, has_notices: false }
+        Self {
+            proposer,
+            shared,
+            backing,
+            sieve: Sieve::new(),
+            checked: None,
+            behind: None,
+            evicted_to: 0,
+            has_notices: false,
+        }
     }
 
     /// Before the first session is asked for: a log that never wrote anything finds out whether there are rows of a lost
@@ -78,16 +90,18 @@ impl Writer {
                 // Whoever leads next looks first; leading begins with an entry.
                 (self.checked, self.behind, self.has_notices) = (None, None, false);
                 away = None;
+                self.sieve = Sieve::new();
+                metrics::gauge!("keyraft_cluster_rows_refused").set(0.0);
                 metrics::gauge!("keyraft_cluster_flush_lag_seconds").set(0.0);
                 rest(&mut applied).await;
                 continue;
             }
             match self.round().await {
-                Ok(written) => {
+                Ok(is_more) => {
                     if away.take().is_some() {
                         tracing::info!("the database is back");
                     }
-                    if written < BATCH {
+                    if !is_more {
                         rest(&mut applied).await;
                     }
                 }
@@ -110,12 +124,13 @@ impl Writer {
         let waiting = self.view().dirty_count();
         self.behind = (waiting > 0).then(|| self.behind.unwrap_or_else(Instant::now));
         let lag = self.behind.map(|since| since.elapsed()).unwrap_or_default();
+        metrics::gauge!("keyraft_cluster_rows_refused").set(as_f64(self.sieve.aside()));
         metrics::gauge!("keyraft_cluster_dirty").set(as_f64(waiting));
         metrics::gauge!("keyraft_cluster_flush_lag_seconds").set(lag.as_secs_f64());
     }
 
-    /// One batch, if there is anything to write; says how many rows it had.
-    async fn round(&mut self) -> Result<usize, Stopped> {
+    /// One batch, if there is anything to write; says whether the next is to follow at once.
+    async fn round(&mut self) -> Result<bool, Stopped> {
         self.say_what_is_durable().await?;
         if self.view().persisted() == Version::default() {
             self.begin().await?;
@@ -124,16 +139,40 @@ impl Writer {
         self.take_over_notices().await?;
         let mut due = self.due();
         if due.rows.is_empty() && self.checked.is_some_and(|at| at.elapsed() < CHECK) {
-            return Ok(0);
+            return Ok(false);
         }
         let keys: Vec<_> = due.rows.iter().map(|row| (row.key.clone(), row.version)).collect();
-        if let Some(found) = self.write(&mut due).await? {
-            self.restored(found, due.flushed).await?;
-            return Ok(BATCH);
+        match self.write(&mut due).await {
+            Ok(None) => {
+                self.sieve.taken(&due.changes);
+                self.checked = Some(Instant::now());
+                self.mark(&keys, due.version).await?;
+                return Ok(due.is_more);
+            }
+            Ok(Some(found)) => {
+                self.sieve = Sieve::new();
+                self.restored(found, due.flushed).await?;
+            }
+            Err(Stopped::Database(BackingError::Refused(error))) => {
+                if !self.sieve.refused(&due.changes, Instant::now()) {
+                    return Err(BackingError::Refused(error).into());
+                }
+                if let [(key, _)] = &keys[..] {
+                    tracing::error!(?key, %error, "the database refuses a row; it stays in memory");
+                    self.go_on_without(key).await?;
+                }
+            }
+            Err(stopped) => return Err(stopped),
         }
-        self.checked = Some(Instant::now());
-        self.mark(&keys, due.version).await?;
-        Ok(keys.len())
+        Ok(true)
+    }
+
+    /// While everything is written again, sessions wait for all ends and loads for all rows; not for this one.
+    async fn go_on_without(&self, key: &RowKey) -> Result<(), Error> {
+        if self.view().loads_held() {
+            self.propose(Command::Postpone { keys: vec![key.clone()] }).await?;
+        }
+        Ok(())
     }
 
     /// Writes what is due, or only looks where nothing is; the position where the database is behind it.
@@ -151,13 +190,17 @@ impl Writer {
         })
     }
 
-    fn due(&self) -> Due {
-        let view = self.view();
+    fn due(&mut self) -> Due {
+        let state = self.shared.read();
+        let (changes, is_more) = self.sieve.pick(&state.dirty, Instant::now());
+        let rows = changes.iter().filter_map(|(rank, at, key)| state.row_of(*rank, *at, key)).collect();
         Due {
-            rows: view.dirty(BATCH),
-            version: view.position(),
-            flushed: view.persisted(),
-            is_redoing: view.loads_held(),
+            changes,
+            rows,
+            is_more,
+            version: state.version(),
+            flushed: state.persisted,
+            is_redoing: state.are_loads_held(),
         }
     }
 

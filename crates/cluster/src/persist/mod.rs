@@ -8,6 +8,7 @@ mod evict;
 mod flush;
 mod load;
 mod notices;
+mod sieve;
 
 use std::{
     sync::{

@@ -224,7 +224,7 @@ fn others() -> [Command; 14] {
 }
 
 /// What came since, in its order in the enum; not part of the state below.
-fn latest() -> [Command; 4] {
+fn latest() -> [Command; 5] {
     let notify = NoticeTo { issuer: "https://id.test/lab".into(), clients: None };
     [
         Command::EndUser(EndUser { realm: lab(), user: alice(), notify }),
@@ -235,6 +235,7 @@ fn latest() -> [Command; 4] {
         }),
         Command::RedeemOffline(redeem(SID), offline()),
         by_code(1, SessionStep::Attach(attach(SID, blog()))),
+        Command::Postpone { keys: vec![RowKey::Outbox { id: 9 }] },
     ]
 }
 

@@ -134,6 +134,10 @@ fn of_rows(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) -> 
             let rows = vec![(key, version), (RowKey::Fence { scope: fence, kind }, version)];
             Command::MarkPersisted(MarkPersisted { rows, position: version })
         }
+        5 if small > 1 => {
+            let fence = RowKey::Fence { scope: FenceScope::User(lab(), user(number)), kind };
+            Command::Postpone { keys: vec![key, fence] }
+        }
         4 | 5 => Command::Evict { keys: vec![key] },
         6 | 7 => {
             let session = crate::session::UserSession {
