@@ -1,5 +1,7 @@
 //! What each step of the protocol writes to the replicated log. An entry is a wait for a majority's disks.
 
+mod beyond;
+
 use anyhow::Result;
 use keyraft_harness::{Agent, Keyraft, code_now, free_port};
 use serde_json::json;

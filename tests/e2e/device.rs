@@ -14,7 +14,7 @@ use crate::{
 const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
 /// A client whose devices may ask as often as they like.
-async fn television<'a>(realm: &'a Realm<'a>, lifespan: &str) -> Result<Shop<'a>> {
+pub(crate) async fn television<'a>(realm: &'a Realm<'a>, lifespan: &str) -> Result<Shop<'a>> {
     let attributes = json!({
         "oauth2.device.authorization.grant.enabled": "true", "oauth2.device.code.lifespan": lifespan,
         "oauth2.device.polling.interval": "1",
@@ -22,18 +22,18 @@ async fn television<'a>(realm: &'a Realm<'a>, lifespan: &str) -> Result<Shop<'a>
     Shop::open_with(realm, "television", json!({ "attributes": attributes })).await
 }
 
-async fn begin(shop: &Shop<'_>, more: &[(&str, &str)]) -> Result<(String, String)> {
+pub(crate) async fn begin(shop: &Shop<'_>, more: &[(&str, &str)]) -> Result<(String, String)> {
     let begun = shop.post("auth/device", more).await?;
     assert_eq!(begun.status, 200, "{}", begun.body);
     Ok((begun.text("device_code")?.to_owned(), begun.text("user_code")?.to_owned()))
 }
 
-async fn poll(shop: &Shop<'_>, code: &str, more: &[(&str, &str)]) -> Result<Reply> {
+pub(crate) async fn poll(shop: &Shop<'_>, code: &str, more: &[(&str, &str)]) -> Result<Reply> {
     shop.token(&[&[("grant_type", GRANT), ("device_code", code)], more].concat()).await
 }
 
 /// Enters a code as it is typed, and answers every page until one asks no more.
-async fn enter(
+pub(crate) async fn enter(
     agent: &mut Agent,
     shop: &Shop<'_>,
     code: &str,

@@ -9,10 +9,12 @@ mod stored;
 
 use std::{fmt, sync::Arc};
 
-use keyraft_model::{RealmId, UnixMs, UserId};
+use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
 use crate::{
-    command::{DeviceRequest, Hash, LeaseState, LoginFailures, Notice, OnceKey, PendingKind},
+    command::{
+        DeviceRequest, Hash, LeaseState, LoginFailures, Notice, OnceKey, Outcome, PendingKind, Polled,
+    },
     handle::Sid,
     maps::{device_codes, leases, login_failures, outbox, pending, revocations, single_use, user_sessions},
     session::{Kind, UserSession},
@@ -104,6 +106,12 @@ impl View {
     /// The request of a device, by its user code, as long as nobody has decided.
     pub fn device_request(&self, realm: &RealmId, user_code: &Hash) -> Option<DeviceRequest> {
         device_codes::request(&self.shared.read(), realm, user_code, self.now)
+    }
+
+    /// What a device would hear if it polled; nothing is used up.
+    pub fn device_answer(&self, slot: u16, device_code: &Hash, client: &ClientUuid) -> Polled {
+        let decision = device_codes::poll(&self.shared.read(), slot, device_code, client);
+        if let Outcome::Polled(polled) = decision.outcome { polled } else { Polled::Unknown }
     }
 
     /// Who holds a job now.

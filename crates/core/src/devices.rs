@@ -1,11 +1,11 @@
 //! Devices without a browser, as the cluster keeps them while they wait for a person (RFC 8628).
 
-use keyraft_cluster::command::{Command, DeviceDecision, Hash, Outcome, Polled, StartDevice};
+use keyraft_cluster::command::{Command, DeviceDecision, Hash, OfflineGrant, Outcome, Polled, StartDevice};
 use keyraft_model::{ClientUuid, RealmId};
 
 use crate::{
     Error,
-    sessions::{Sessions, unexpected},
+    sessions::{Sessions, Started, started, unexpected},
 };
 
 impl Sessions {
@@ -50,6 +50,23 @@ impl Sessions {
         match self.write(Command::PollDevice { slot, device_code, client: client.clone() }).await? {
             Outcome::Polled(polled) => Ok(polled),
             other => Err(unexpected(&other)),
+        }
+    }
+
+    /// Takes a yes and starts the client's offline session with it; `None`: there is none to take.
+    ///
+    /// # Errors
+    /// As [`Sessions::start`].
+    pub async fn poll_offline(
+        &self,
+        slot: u16,
+        device_code: Hash,
+        client: &ClientUuid,
+        grant: OfflineGrant,
+    ) -> Result<Option<Started>, Error> {
+        match self.write(Command::PollOffline { slot, device_code, client: client.clone(), grant }).await? {
+            Outcome::Polled(_) => Ok(None),
+            outcome => started(outcome).map(Some),
         }
     }
 }

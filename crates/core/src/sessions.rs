@@ -490,7 +490,7 @@ pub fn new_limits(realm: &RealmView, kind: Kind, remembered: bool) -> Limits {
     limits::of_session(&realm.realm, kind, remembered)
 }
 
-fn started(outcome: Outcome) -> Result<Started, Error> {
+pub(crate) fn started(outcome: Outcome) -> Result<Started, Error> {
     match outcome {
         Outcome::Started { session, now } => Ok(Started::Started { session: Box::new(session), now }),
         Outcome::NoSession => Ok(Started::NoSession),

@@ -280,4 +280,15 @@ pub enum Command {
         /// Which rows; they stay dirty.
         keys: Vec<RowKey>,
     },
+    /// [`Command::PollDevice`], and with a yes [`Command::StartOffline`], whose answer it then has.
+    PollOffline {
+        /// The slot that its code names.
+        slot: u16,
+        /// SHA-256 of the device code.
+        device_code: Hash,
+        /// Who asks, authenticated.
+        client: ClientUuid,
+        /// What it gets.
+        grant: OfflineGrant,
+    },
 }

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use keyraft_model::{ClientUuid, RealmId, UnixMs};
 
 use crate::{
-    command::{DeviceDecision, DeviceRequest, Hash, Outcome, Polled, StartDevice},
+    command::{DeviceDecision, DeviceRequest, Hash, OfflineGrant, Outcome, Polled, StartDevice},
     handle::{SLOTS, digest, slot_of_user_code},
     machine::{
         State,
         change::{Change, Decision},
         record::{Device, DeviceState},
     },
-    maps::room,
+    maps::{clients, room},
 };
 
 /// Decides `StartDevice`. A user code that is in use already is refused: the caller draws another.
@@ -86,6 +86,24 @@ pub(crate) fn poll(state: &State, slot: u16, device_code: &Hash, client: &Client
             Decision::with(Outcome::Polled(polled), put(device.spent()))
         }
     }
+}
+
+/// Decides `PollOffline`.
+pub(crate) fn poll_offline(
+    state: &State,
+    slot: u16,
+    device_code: &Hash,
+    client: &ClientUuid,
+    grant: &OfflineGrant,
+) -> Decision {
+    let polled = poll(state, slot, device_code, client);
+    let Outcome::Polled(Polled::Approved { sid, .. }) = &polled.outcome else { return polled };
+    let mut decision = clients::start_offline(state, sid, client, grant);
+    // Without room, or where a row has to be read first, the yes stays for the next try.
+    if matches!(decision.outcome, Outcome::Started { .. } | Outcome::NoSession) {
+        decision.changes.extend(polled.changes);
+    }
+    decision
 }
 
 /// The request of a user code, as long as nobody has decided.

@@ -91,6 +91,9 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
             let changes = keys.iter().cloned().map(Change::Postpone).collect();
             Decision { outcome: Outcome::Done { now: state.clock }, changes }
         }
+        Command::PollOffline { slot, device_code, client, grant } => {
+            device_codes::poll_offline(state, *slot, device_code, client, grant)
+        }
         Command::Changed { entries } => {
             let change = Change::Changed(entries.clone());
             Decision::with(Outcome::Done { now: state.clock }, change)

@@ -1,8 +1,10 @@
 //! `urn:ietf:params:oauth:grant-type:device_code` (RFC 8628 section 3.4): a device asks whether its person has decided.
 
 use keyraft_cluster::command::Polled;
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_core::sessions::Started;
 use keyraft_crypto::digest;
+use keyraft_model::UnixMs;
 use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
 use super::{GrantError, Redemption, permit::Permit};
@@ -16,19 +18,53 @@ use crate::tokens::issue::Authorization;
 ///
 /// See [`GrantError`].
 pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError> {
-    let (realm, client) = (&request.asked.realm, &request.client.client);
+    let client = &request.client.client;
     if !device::is_allowed(client) {
         return Err(GrantError::DeviceGrantOff);
     }
     let code = request.params.standard("device_code").ok_or(GrantError::DeviceCodeMissing)?;
     let code = DeviceCode::parse(code).ok_or(GrantError::DeviceCodeNotValid)?;
     let sessions = &request.oidc.core.sessions;
-    if code.expires <= sessions.view().await?.now() {
+    let view = sessions.view().await?;
+    if code.expires <= view.now() {
         return Err(GrantError::DeviceCodeExpired);
     }
     // Before the cluster is asked, which tells a decision once: a try without the proof takes nothing away.
     check_verifier(code.challenge, request.params.standard("code_verifier"))?;
-    let (sid, user, scope, notes, now) = match sessions.poll_device(code.slot, code.hash, &client.id).await? {
+    let seen = judge(&request, view.device_answer(code.slot, &code.hash, &client.id)).await;
+    let offline = seen.as_ref().ok().and_then(|approval| approval.permit.offline.clone());
+    let Approval { permit, session, nonce } = match (seen, offline) {
+        // A made-up code gets no entry of the log, and what cannot be known now must not cost a device its yes.
+        (
+            Err(
+                error @ (GrantError::DeviceCodeNotValid
+                | GrantError::DeviceCodeOfOtherClient
+                | GrantError::Failure(_)),
+            ),
+            _,
+        ) => return Err(error),
+        (Ok(approval), Some(grant)) => {
+            match sessions.poll_offline(code.slot, code.hash, &client.id, grant).await? {
+                Some(Started::Started { session, now }) => Approval { session: (*session, now), ..approval },
+                Some(_) => return Err(GrantError::NoSession),
+                None => return Err(GrantError::DeviceCodeNotValid),
+            }
+        }
+        _ => judge(&request, sessions.poll_device(code.slot, code.hash, &client.id).await?).await?,
+    };
+    permit.authorize(&request, GrantType::DeviceCode, session, nonce).await
+}
+
+/// What a person's yes gives.
+struct Approval {
+    permit: Permit,
+    session: (UserSession, UnixMs),
+    nonce: Option<String>,
+}
+
+/// What that answer to a poll is worth; writes nothing.
+async fn judge(request: &Redemption<'_>, polled: Polled) -> Result<Approval, GrantError> {
+    let (sid, user, scope, notes, now) = match polled {
         Polled::Approved { sid, user, scope, notes, now } => (sid, user, scope, notes, now),
         Polled::Unknown => return Err(GrantError::DeviceCodeNotValid),
         Polled::OtherClient => return Err(GrantError::DeviceCodeOfOtherClient),
@@ -36,11 +72,11 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
         Polled::SlowDown => return Err(GrantError::DeviceTooFast),
         Polled::Denied => return Err(GrantError::DeviceDenied),
     };
-    let session = sessions.find(realm, &sid, Kind::Online).await?;
+    let session = request.oidc.core.sessions.find(&request.asked.realm, &sid, Kind::Online).await?;
     let session = session.filter(|session| session.user == user).ok_or(GrantError::NoSession)?;
     let nonce = notes.get(notes::NONCE).cloned();
-    let permit = Permit::of(&request, &session.user, scope).await?;
-    permit.authorize(&request, GrantType::DeviceCode, ((*session).clone(), now), nonce).await
+    let permit = Permit::of(request, &session.user, scope).await?;
+    Ok(Approval { permit, session: ((*session).clone(), now), nonce })
 }
 
 fn check_verifier(challenge: Option<[u8; 32]>, verifier: Option<&str>) -> Result<(), GrantError> {

@@ -224,7 +224,7 @@ fn others() -> [Command; 14] {
 }
 
 /// What came since, in its order in the enum; not part of the state below.
-fn latest() -> [Command; 5] {
+fn latest() -> [Command; 6] {
     let notify = NoticeTo { issuer: "https://id.test/lab".into(), clients: None };
     [
         Command::EndUser(EndUser { realm: lab(), user: alice(), notify }),
@@ -236,6 +236,7 @@ fn latest() -> [Command; 5] {
         Command::RedeemOffline(redeem(SID), offline()),
         by_code(1, SessionStep::Attach(attach(SID, blog()))),
         Command::Postpone { keys: vec![RowKey::Outbox { id: 9 }] },
+        Command::PollOffline { slot: 1023, device_code: [4; 32], client: shop(), grant: offline() },
     ]
 }
 

@@ -230,6 +230,9 @@ fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
         }
         8 => {
             let slot = crate::handle::slot_of_user_code(&realm, &user_code);
+            if small > 1 {
+                return Command::PollOffline { slot, device_code: [number; 32], client, grant: offline() };
+            }
             Command::PollDevice { slot, device_code: [number; 32], client }
         }
         9 => {
