@@ -11,7 +11,8 @@ use crate::{
 
 pub(crate) const GRANT: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
 pub(crate) const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
-const REFRESH: (&str, &str) = ("requested_token_type", "urn:ietf:params:oauth:token-type:refresh_token");
+pub(crate) const REFRESH: (&str, &str) =
+    ("requested_token_type", "urn:ietf:params:oauth:token-type:refresh_token");
 
 /// A mapper that puts a client into the audience.
 fn audience(client: &str) -> Value {
@@ -31,7 +32,7 @@ pub(crate) async fn service<'a>(realm: &'a Realm<'a>, name: &str, next: &[&str])
     Shop::open_with(realm, name, json!({ "attributes": attributes, "protocolMappers": mappers })).await
 }
 
-async fn exchange(service: &Shop<'_>, token: &str, more: &[(&str, &str)]) -> Result<Reply> {
+pub(crate) async fn exchange(service: &Shop<'_>, token: &str, more: &[(&str, &str)]) -> Result<Reply> {
     let mut form =
         vec![("grant_type", GRANT), ("subject_token", token), ("subject_token_type", ACCESS_TOKEN)];
     form.extend(more);

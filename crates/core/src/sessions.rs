@@ -10,8 +10,8 @@ use keyraft_cluster::{
     backing::Whose,
     command::{
         AttachClient, Command, EndUser, EndWithNotice, FenceScope, Hash, MoveForward, NewNotice, Notice,
-        OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption, RotateRefresh, Rotation,
-        SessionStep, Settled, StartSession, Touch, Used,
+        OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption, RevokeGrant, RotateRefresh,
+        Rotation, SessionStep, Settled, StartSession, Touch, Used,
     },
     session::{Kind, Limits, UserSession},
 };
@@ -147,6 +147,14 @@ impl Sessions {
     /// As [`Sessions::start`].
     pub async fn attach(&self, attach: AttachClient) -> Result<Started, Error> {
         started(self.write(Command::AttachClient(attach)).await?)
+    }
+
+    /// Attaches a client that exchanged a token of `giver`: it leaves when one of that client's is revoked.
+    ///
+    /// # Errors
+    /// As [`Sessions::start`].
+    pub async fn attach_heir(&self, attach: AttachClient, giver: &ClientUuid) -> Result<Started, Error> {
+        started(self.write(Command::AttachHeir(attach, giver.clone())).await?)
     }
 
     /// Gives a person who has just proven who he is his session. Where it stands, the same command has settled his
@@ -441,6 +449,14 @@ impl Sessions {
     pub async fn revoke(&self, realm: &RealmId, jti: &str, lifespan: DurationMs) -> Result<(), Error> {
         let command = Command::Revoke { realm: realm.clone(), jti: jti.to_owned(), lifespan };
         self.write(command).await.map(|_| ())
+    }
+
+    /// Revokes a token of a session with what was exchanged for its client's; says whether there was anything to revoke.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn revoke_grant(&self, revoke: RevokeGrant) -> Result<bool, Error> {
+        Ok(self.write(Command::RevokeGrant(revoke)).await? != Outcome::NoSession)
     }
 
     /// Copies a client's part of an online session into the offline session of the same `sid`.

@@ -24,7 +24,6 @@ pub mod example;
 #[cfg(test)]
 mod fixture;
 pub mod grants;
-mod heirs;
 pub mod impersonation;
 mod introspection;
 mod jwks;

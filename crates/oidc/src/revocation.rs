@@ -2,16 +2,17 @@
 //!
 //! An access token is revoked by its id. A refresh token takes its client out of the session, and the session with
 //! it where that was the last client; an offline one does so in the offline and the online session.
-//! Either way the clients that exchanged its tokens leave the session ([`heirs`]).
+//! Either way the clients that exchanged its tokens leave the session, by the same command.
 
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
+use keyraft_cluster::command::{RevokeGrant, RevokedToken};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::ClientView;
-use keyraft_model::{Client, UnixMs};
+use keyraft_model::{Client, DurationMs, UnixMs};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -19,7 +20,6 @@ use crate::Oidc;
 use crate::asked::Asked;
 use crate::client_auth::{self, ClientAuthError};
 use crate::cors::{Cors, ForeignOrigin};
-use crate::heirs;
 use crate::refusal::Refusal;
 use crate::tokens::verify::{Kind, Token};
 use crate::told::{Refused, client_auth_method, details, event};
@@ -181,47 +181,32 @@ async fn take(
         }
         None => None,
     };
+    let grant = |session: &UserSession, token| RevokeGrant {
+        sid: session.sid.clone(),
+        client: client.client.id.clone(),
+        token,
+    };
+    let (sessions, realm) = (&oidc.core.sessions, &asked.realm.realm.id);
     if is_access {
-        revoke_access(oidc, asked, &token, view.now()).await?;
-        if let Some(session) = session.as_ref().filter(|_| kind == SessionKind::Online) {
-            heirs::end(&oidc.core, &asked.realm, (&session.sid, &client.client.id), false).await?;
+        // Revoking it twice is no error.
+        let (jti, left) = (token.text("jti").ok_or(RevocationError::Invalid)?, left(&token, view.now()));
+        if let Some(session) = session.as_deref().filter(|_| kind == SessionKind::Online) {
+            let access = RevokedToken::Access(realm.clone(), jti.to_owned(), left);
+            sessions.revoke_grant(grant(session, access)).await?;
+        } else {
+            sessions.revoke(realm, jti, left).await?;
         }
-        return Ok(Revoked { token, is_access, session });
+    } else {
+        let session = session.as_deref().ok_or(RevocationError::Invalid)?;
+        if !sessions.revoke_grant(grant(session, RevokedToken::Refresh(kind))).await? {
+            return Err(RevocationError::NoSession);
+        }
     }
-    let session = session.ok_or(RevocationError::Invalid)?;
-    leave(oidc, asked, &session, &client.client).await?;
-    Ok(Revoked { token, is_access, session: Some(session) })
+    Ok(Revoked { token, is_access, session })
 }
 
-/// Takes the client out of the session, and its heirs; those also when he asks again after a failure between the two.
-async fn leave(
-    oidc: &Oidc,
-    asked: &Asked,
-    session: &UserSession,
-    client: &Client,
-) -> Result<(), RevocationError> {
-    let is_held = session.clients.contains_key(&client.id);
-    if is_held {
-        if session.kind == SessionKind::Offline {
-            oidc.core.sessions.end_client(&session.sid, SessionKind::Online, &client.id, true).await?;
-        }
-        oidc.core.sessions.end_client(&session.sid, session.kind, &client.id, true).await?;
-    }
-    heirs::end(&oidc.core, &asked.realm, (&session.sid, &client.id), true).await?;
-    if is_held { Ok(()) } else { Err(RevocationError::NoSession) }
-}
-
-/// Remembers the token's id until it would have expired; revoking it twice is no error.
-async fn revoke_access(
-    oidc: &Oidc,
-    asked: &Asked,
-    token: &Token,
-    now: UnixMs,
-) -> Result<(), RevocationError> {
-    let jti = token.text("jti").ok_or(RevocationError::Invalid)?;
+/// How long a token's id is remembered: a second more than it has left, for both ends are rounded.
+fn left(token: &Token, now: UnixMs) -> DurationMs {
     let end = token.number("exp").map_or(now, UnixMs::from_secs);
-    // A second more than the token has left: both ends are rounded.
-    let left = end.since(now).0.saturating_add(1000);
-    oidc.core.sessions.revoke(&asked.realm.realm.id, jti, keyraft_model::DurationMs(left)).await?;
-    Ok(())
+    DurationMs(end.since(now).0.saturating_add(1000))
 }

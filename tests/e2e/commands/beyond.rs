@@ -1,11 +1,15 @@
 //! The steps beyond code and password: devices, exchanges, pushed requests, and the ways to end something.
 
 use anyhow::Result;
-use keyraft_harness::Agent;
+use keyraft_harness::{Agent, Person};
 use serde_json::json;
 
 use super::Counted;
-use crate::{device, shop::claims};
+use crate::{
+    device,
+    exchange::{REFRESH, exchange, service},
+    shop::{Reply, Shop, claims, parameter},
+};
 
 #[tokio::test]
 async fn a_device_gets_its_tokens_by_one_command() -> Result<()> {
@@ -24,6 +28,53 @@ async fn a_device_gets_its_tokens_by_one_command() -> Result<()> {
         assert_eq!(claims(tokens.text("refresh_token")?)?["typ"], kind);
         assert_eq!(tv.refresh(tokens.text("refresh_token")?).await?.status, 200);
         assert_eq!(again.refusal(), (400, "invalid_grant"));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_exchange_is_one_command_and_so_is_the_end_of_all_heirs() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = server.keyraft.realm("steps", json!({})).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let stock = service(&realm, "stock", &[]).await?;
+    let orders = service(&realm, "orders", &["stock"]).await?;
+    let shop = service(&realm, "shop", &["orders"]).await?;
+    for kind in ["access_token", "refresh_token"] {
+        let first = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
+        let token = first.text("access_token")?;
+
+        server.writes(0, "as a guest", exchange(&orders, token, &[])).await?;
+        let second = server.writes(1, "first exchange", exchange(&orders, token, &[REFRESH])).await?;
+        server.writes(0, "next exchange", exchange(&orders, token, &[REFRESH])).await?;
+        let third = exchange(&stock, second.text("access_token")?, &[REFRESH]).await?;
+        server.writes(1, kind, shop.post("revoke", &[("token", first.text(kind)?)])).await?;
+
+        assert_eq!(shop.userinfo(token).await?.status, 401);
+        assert_eq!(stock.refresh(third.text("refresh_token")?).await?.status, 400);
+    }
+    Ok(())
+}
+
+/// Tokens of the online and of the offline session of one browser.
+async fn both_kinds(shop: &Shop<'_>, agent: &mut Agent, person: &Person) -> Result<[Reply; 2]> {
+    let online = shop.redeem(&shop.code(agent, person).await?).await?;
+    let back = agent.sign_in(&shop.authorize(&[("scope", "openid offline_access")])?, person).await?;
+    Ok([online, shop.redeem(&parameter(&back, "code")?).await?])
+}
+
+#[tokio::test]
+async fn an_offline_token_is_revoked_by_one_command() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = server.keyraft.realm("steps", json!({})).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let both = both_kinds(&shop, &mut agent, &alice).await?;
+
+    server.writes(1, "revocation", shop.post("revoke", &[("token", both[1].text("refresh_token")?)])).await?;
+
+    for tokens in both {
+        assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
     }
     Ok(())
 }

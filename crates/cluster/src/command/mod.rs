@@ -27,7 +27,7 @@ pub use self::{
     rows::{Durability, Load, Loading, MarkPersisted, MoveForward, Used},
     session::{
         AttachClient, Challenge, FenceScope, LoginTaken, NewClientSession, NewCode, OfflineGrant, RedeemCode,
-        RotateRefresh, SessionStep, SignIn, StartSession, Touch,
+        RevokeGrant, RevokedToken, RotateRefresh, SessionStep, SignIn, StartSession, Touch,
     },
 };
 use crate::{
@@ -291,4 +291,9 @@ pub enum Command {
         /// What it gets.
         grant: OfflineGrant,
     },
+    /// [`Command::AttachClient`] for a client that exchanged a token of that other one, and is its heir from now on.
+    AttachHeir(AttachClient, ClientUuid),
+    /// Revokes a token, and takes its client's heirs out of the online session. The answer is `Done`, or `NoSession` for a
+    /// refresh token whose client had left already.
+    RevokeGrant(RevokeGrant),
 }

@@ -194,3 +194,23 @@ pub enum FenceScope {
     /// Every client session of a user at a client.
     ClientAtUser(RealmId, UserId, ClientUuid),
 }
+
+/// See [`super::Command::RevokeGrant`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RevokeGrant {
+    /// The session's handle.
+    pub sid: String,
+    /// Whose token it is, authenticated.
+    pub client: ClientUuid,
+    /// What it presented.
+    pub token: RevokedToken,
+}
+
+/// A token of a session that is revoked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RevokedToken {
+    /// An access token of the online session: its realm, its `jti`, and what is left of its life.
+    Access(RealmId, String, DurationMs),
+    /// A refresh token: the client leaves the session of that kind, and the online one.
+    Refresh(Kind),
+}

@@ -38,8 +38,8 @@ pub(crate) fn grant(session: &mut UserSession, new: &NewClientSession, now: Unix
     session.clients.insert(new.client.clone(), held);
 }
 
-/// Decides `AttachClient`.
-pub(crate) fn attach(state: &State, attach: &AttachClient) -> Decision {
+/// Decides `AttachClient`, and with a `giver` `AttachHeir`.
+pub(crate) fn attach(state: &State, attach: &AttachClient, giver: Option<&ClientUuid>) -> Decision {
     let now = state.clock;
     let (sid, mut session) = match user_sessions::to_change(state, &attach.sid, Kind::Online) {
         Ok(found) => found,
@@ -56,6 +56,8 @@ pub(crate) fn attach(state: &State, attach: &AttachClient) -> Decision {
         Err(AlreadyTaken) => return Decision::only(Outcome::LoginTaken),
     };
     grant(&mut session, &attach.client, now);
+    let tie = giver.and_then(|giver| session.heir_note(giver, &attach.client.client));
+    session.notes.extend(tie);
     user_sessions::add_notes(&mut session, &attach.notes);
     session.last_use = now;
     user_sessions::set_ends(&mut session, now);

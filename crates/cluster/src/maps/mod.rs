@@ -8,6 +8,7 @@ pub(crate) mod chains;
 pub(crate) mod clients;
 pub(crate) mod codes;
 pub(crate) mod device_codes;
+pub(crate) mod heirs;
 pub(crate) mod leases;
 pub(crate) mod loads;
 pub(crate) mod login_failures;
@@ -37,7 +38,7 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
     match command {
         Command::StartSession(start) => user_sessions::start(state, start, Kind::Online),
         Command::SignIn(sign_in) => user_sessions::sign_in(state, sign_in),
-        Command::AttachClient(attach) => clients::attach(state, attach),
+        Command::AttachClient(attach) => clients::attach(state, attach, None),
         Command::RedeemCode(redeem) => codes::redeem(state, redeem),
         Command::RedeemOffline(redeem, grant) => codes::redeem_offline(state, redeem, grant),
         Command::RotateRefresh(rotate) => chains::rotate(state, rotate),
@@ -94,6 +95,8 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         Command::PollOffline { slot, device_code, client, grant } => {
             device_codes::poll_offline(state, *slot, device_code, client, grant)
         }
+        Command::AttachHeir(attach, giver) => clients::attach(state, attach, Some(giver)),
+        Command::RevokeGrant(revoke) => heirs::revoke(state, revoke),
         Command::Changed { entries } => {
             let change = Change::Changed(entries.clone());
             Decision::with(Outcome::Done { now: state.clock }, change)

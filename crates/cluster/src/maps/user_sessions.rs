@@ -119,7 +119,7 @@ pub(crate) fn take_login(
 pub(crate) fn sign_in(state: &State, sign_in: &SignIn) -> Decision {
     let mut decision = match &sign_in.session {
         SessionStep::Start(new, kind) => start(state, new, *kind),
-        SessionStep::Attach(attach) => clients::attach(state, attach),
+        SessionStep::Attach(attach) => clients::attach(state, attach, None),
     };
     if sign_in.is_counted
         && let Outcome::Started { session, .. } = &decision.outcome

@@ -18,7 +18,6 @@ use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{GrantError, Redemption};
 use crate::dpop;
-use crate::heirs;
 use crate::live;
 use crate::notes;
 use crate::refusal::Refusal;
@@ -145,22 +144,21 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     }
     let is_held = held.is_some();
     let is_guest = live.session.is_some() && !is_held && issued != Issued::RefreshToken;
+    let given = (&live.client.client, &*token);
     let (session, now) = match live.session {
         None => (None, now),
         Some(session) if is_held && !(issued == Issued::RefreshToken && wanted.is_some()) => {
+            inherit(&request, &session, given, issued).await?;
             (Some(Arc::unwrap_or_clone(session)), now)
         }
         Some(session) if issued == Issued::RefreshToken => {
-            let (session, now) = join(&request, &session, scope.clone()).await?;
+            let (session, now) = join(&request, &session, given, scope.clone()).await?;
             (Some(session), now)
         }
         Some(session) => {
             (Some(with_guest(Arc::unwrap_or_clone(session), &client.client, scope.clone(), now)), now)
         }
     };
-    if let Some(session) = session.as_ref().filter(|_| !is_guest) {
-        inherit(&request, session, (&live.client.client, &token), issued).await?;
-    }
     Ok(Authorization {
         grant: GrantType::TokenExchange,
         user: live.user,
@@ -261,10 +259,11 @@ async fn check_consent(request: &Redemption<'_>, user: &UserRecord, scope: &str)
     Ok(())
 }
 
-/// Gives the client a part of the session, which a refresh token needs.
+/// Gives the client a part of the session, which a refresh token needs, tied as by [`inherit`].
 async fn join(
     request: &Redemption<'_>,
     session: &UserSession,
+    (giver, token): (&Client, &Token),
     scope: String,
 ) -> Result<(UserSession, UnixMs), GrantError> {
     let (realm, client) = (&request.asked.realm.realm, &request.client.client);
@@ -283,8 +282,13 @@ async fn join(
         login: None,
         notes: Notes::new(),
     };
-    match request.oidc.core.sessions.attach(command).await? {
-        Started::Started { session, now } => Ok((*session, now)),
+    let sessions = &request.oidc.core.sessions;
+    match sessions.attach_heir(command, &giver.id).await? {
+        Started::Started { session, now } => {
+            // A revocation between the first look and the command found no heir.
+            behind(request, &sessions.view().await?, token).await?;
+            Ok((*session, now))
+        }
         Started::NoSession | Started::OtherUser => Err(ExchangeError::Subject.into()),
         other @ Started::LoginTaken => {
             Err(Error::Internal(format!("a client did not join a session: {other:?}")).into())
@@ -301,7 +305,8 @@ async fn inherit(
 ) -> Result<(), GrantError> {
     let (core, heir) = (&request.oidc.core, &request.client.client.id);
     let only_narrows = giver.id == *heir && issued != Issued::RefreshToken;
-    if !only_narrows && heirs::note(core, session, &giver.id, heir).await? {
+    if !only_narrows && let Some((name, value)) = session.heir_note(&giver.id, heir) {
+        core.sessions.note(session, name, value).await?;
         // A revocation between the first look and the note found no heir.
         behind(request, &core.sessions.view().await?, token).await?;
     }

@@ -12,8 +12,8 @@ use crate::{
     command::{
         AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndUser, EndWithNotice,
         FenceScope, Load, LoginTaken, MarkPersisted, MoveForward, NewNotice, NoticeTo, OnceKey, OnceKind,
-        Outcome, PendingKind, PushRequest, PutPending, RotateRefresh, SessionStep, Settled, SignIn,
-        StartDevice, StartSession, Used,
+        Outcome, PendingKind, PushRequest, PutPending, RevokeGrant, RevokedToken, RotateRefresh, SessionStep,
+        Settled, SignIn, StartDevice, StartSession, Used,
     },
     machine::image::{Globals, SlotImage},
     row::{LoadRow, Row, RowKey, Version},
@@ -224,7 +224,7 @@ fn others() -> [Command; 14] {
 }
 
 /// What came since, in its order in the enum; not part of the state below.
-fn latest() -> [Command; 6] {
+fn latest() -> [Command; 8] {
     let notify = NoticeTo { issuer: "https://id.test/lab".into(), clients: None };
     [
         Command::EndUser(EndUser { realm: lab(), user: alice(), notify }),
@@ -237,6 +237,12 @@ fn latest() -> [Command; 6] {
         by_code(1, SessionStep::Attach(attach(SID, blog()))),
         Command::Postpone { keys: vec![RowKey::Outbox { id: 9 }] },
         Command::PollOffline { slot: 1023, device_code: [4; 32], client: shop(), grant: offline() },
+        Command::AttachHeir(attach(SID, blog()), shop()),
+        Command::RevokeGrant(RevokeGrant {
+            sid: SID.into(),
+            client: shop(),
+            token: RevokedToken::Access(lab(), "jti".into(), DurationMs(MINUTE)),
+        }),
     ]
 }
 

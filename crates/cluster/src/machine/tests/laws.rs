@@ -11,7 +11,8 @@ use crate::{
     command::{
         AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndUser, EndWithNotice,
         FenceScope, Load, MarkPersisted, MoveForward, NewNotice, NoticeTo, OnceKey, OnceKind, PendingKind,
-        PushRequest, PutPending, RotateRefresh, SessionStep, Settled, SignIn, StartDevice, Used,
+        PushRequest, PutPending, RevokeGrant, RevokedToken, RotateRefresh, SessionStep, Settled, SignIn,
+        StartDevice, Used,
     },
     handle::SLOTS,
     machine::{Body, Entry, State, image::Image, usage::Map},
@@ -76,6 +77,9 @@ fn of_session(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) 
             }
             Command::SignIn(SignIn { session, attempt: Some(small.into()), is_counted: true })
         }
+        1 if small > 1 => {
+            Command::AttachHeir(crate::command::AttachClient { user, ..attach(&sid, client) }, shop())
+        }
         1 => Command::AttachClient(crate::command::AttachClient { user, ..attach(&sid, client) }),
         2 => {
             let code = crate::command::RedeemCode { hash: [number; 32], client, ..redeem(&sid) };
@@ -91,6 +95,11 @@ fn of_session(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) 
             Command::RotateRefresh(RotateRefresh { kind, client, max_reuse: u32::from(small % 2), ..rotate })
         }
         4 => touch(&sid),
+        5 if small % 2 == 1 => {
+            let access = RevokedToken::Access(lab(), number.to_string(), DurationMs(MINUTE));
+            let token = if small == 1 { access } else { RevokedToken::Refresh(kind) };
+            Command::RevokeGrant(RevokeGrant { sid, client, token })
+        }
         5 => Command::EndClientSession { sid, kind, client, or_session: small > 1 },
         6 => Command::EndSession { sid, kind },
         7 => {
