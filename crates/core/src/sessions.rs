@@ -10,8 +10,8 @@ use keyraft_cluster::{
     backing::Whose,
     command::{
         AttachClient, Command, EndUser, EndWithNotice, FenceScope, Hash, MoveForward, NewNotice, Notice,
-        OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption, RevokeGrant, RotateRefresh,
-        Rotation, SessionStep, Settled, StartSession, Touch, Used,
+        NoticeTo, OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption, RevokeGrant,
+        RotateRefresh, Rotation, SessionStep, Settled, StartSession, Touch, Used,
     },
     session::{Kind, Limits, UserSession},
 };
@@ -324,6 +324,23 @@ impl Sessions {
     /// [`Error::Unavailable`].
     pub async fn end_with_notice(&self, end: EndWithNotice) -> Result<Vec<UserSession>, Error> {
         ended(self.write(Command::EndWithNotice(end)).await?)
+    }
+
+    /// Ends sessions that are in memory, a hundred by one command, with the notices that are to follow.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn end_several(
+        &self,
+        which: &[(String, Kind)],
+        notify: NoticeTo,
+    ) -> Result<Vec<UserSession>, Error> {
+        let mut stood = Vec::new();
+        for some in which.chunks(NOTICES) {
+            let command = Command::EndSessions { sessions: some.to_vec(), notify: notify.clone() };
+            stood.extend(ended(self.write(command).await?)?);
+        }
+        Ok(stood)
     }
 
     /// Leaves notices of sessions that were ended together.

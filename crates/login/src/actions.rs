@@ -184,13 +184,14 @@ pub(crate) async fn end_others(journey: &Journey, user: &UserRecord) -> Result<(
     let own = journey.identity.as_ref().map(|identity| identity.session.sid.clone());
     let sessions = &journey.core().sessions;
     let realm = &journey.browser.realm.realm.id;
+    let mut others = Vec::new();
     for kind in [Kind::Online, Kind::Offline] {
         let view = sessions.view_of_user(realm, &user.user.id, kind).await?;
         for session in view.sessions_of_user(realm, &user.user.id, kind) {
             if Some(&session.sid) != own.as_ref() {
-                journey.login.parts().protocol.end(&journey.browser, &session.sid, kind).await?;
+                others.push((session.sid.clone(), kind));
             }
         }
     }
-    Ok(())
+    journey.login.parts().protocol.end(&journey.browser, &others).await
 }

@@ -147,8 +147,12 @@ pub trait Protocol: Send + Sync {
         granted: Granted<'a>,
     ) -> BoxFuture<'a, (Response, Told)>;
 
-    /// Ends a session of the browser's realm, and has those of its applications told that want to be.
-    fn end<'a>(&'a self, browser: &'a Browser, sid: &'a str, kind: Kind) -> BoxFuture<'a, Result<(), Error>>;
+    /// Ends sessions of the browser's realm, and has those of their applications told that want to be.
+    fn end<'a>(
+        &'a self,
+        browser: &'a Browser,
+        which: &'a [(String, Kind)],
+    ) -> BoxFuture<'a, Result<(), Error>>;
 
     /// The answer that tells the client why there is no outcome.
     fn refuse<'a>(

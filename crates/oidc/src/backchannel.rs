@@ -4,7 +4,7 @@
 //! whoever signs out does not wait for strangers' servers, and a node that stops in between loses nothing. A delivery
 //! happens at least once and is tried again with growing pauses; after the first success it stops.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use futures::{StreamExt as _, future::BoxFuture};
 use keyraft_cluster::{
@@ -73,6 +73,27 @@ pub async fn end(
         notify: NoticeTo { issuer: issuer.to_owned(), clients: Some(clients) },
     };
     let ended = core.sessions.end_with_notice(end).await;
+    core.hurry();
+    ended
+}
+
+/// As [`end`] for several sessions at once.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn end_several(
+    core: &Core,
+    (realm, issuer): (&RealmView, &str),
+    which: &[(String, Kind)],
+) -> Result<Vec<UserSession>, Error> {
+    let mut clients = BTreeSet::new();
+    for (sid, kind) in which {
+        if let Some(session) = core.sessions.view_of(sid, *kind).await?.session(sid, *kind) {
+            clients.extend(session.clients.keys().cloned());
+        }
+    }
+    let clients = Some(listeners(core, realm, clients.iter()).await);
+    let ended = core.sessions.end_several(which, NoticeTo { issuer: issuer.to_owned(), clients }).await;
     core.hurry();
     ended
 }

@@ -8,7 +8,7 @@ use super::Counted;
 use crate::{
     device,
     exchange::{REFRESH, exchange, service},
-    shop::{Reply, Shop, claims, parameter},
+    shop::{Reply, Shop, claims, parameter, reply},
 };
 
 #[tokio::test]
@@ -74,6 +74,44 @@ async fn an_offline_token_is_revoked_by_one_command() -> Result<()> {
     server.writes(1, "revocation", shop.post("revoke", &[("token", both[1].text("refresh_token")?)])).await?;
 
     for tokens in both {
+        assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_logout_by_an_offline_token_is_one_command() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = server.keyraft.realm("steps", json!({})).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let both = both_kinds(&shop, &mut agent, &alice).await?;
+
+    server
+        .writes(1, "logout", shop.post("logout", &[("refresh_token", both[1].text("refresh_token")?)]))
+        .await?;
+
+    for tokens in both {
+        assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn all_other_devices_are_signed_out_by_one_command() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = server.keyraft.realm("steps", json!({})).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let (others, own) = (both_kinds(&shop, &mut agent, &alice).await?, shop.sign_in(&alice).await?);
+    let request = server.keyraft.http().delete(format!("{}/account/sessions", realm.issuer()));
+    let request = request.header("Accept", "application/json").bearer_auth(own.text("access_token")?);
+
+    assert_eq!(server.writes(1, "the others", reply(request)).await?.status, 204);
+    let form = [("refresh_token", own.text("refresh_token")?)];
+    server.writes(1, "his own", shop.post("logout", &form)).await?;
+
+    for tokens in others {
         assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
     }
     Ok(())

@@ -296,4 +296,11 @@ pub enum Command {
     /// Revokes a token, and takes its client's heirs out of the online session. The answer is `Done`, or `NoSession` for a
     /// refresh token whose client had left already.
     RevokeGrant(RevokeGrant),
+    /// Ends sessions with all their clients, all or none, and leaves notices for those who want one.
+    EndSessions {
+        /// Their handles and kinds, each once; at most 256.
+        sessions: Vec<(String, Kind)>,
+        /// Who is told.
+        notify: NoticeTo,
+    },
 }

@@ -34,6 +34,19 @@ pub(crate) fn end(state: &State, end: &EndWithNotice) -> Decision {
     decision
 }
 
+/// Decides `EndSessions`.
+pub(crate) fn end_several(state: &State, which: &[(String, Kind)], notify: &NoticeTo) -> Decision {
+    let (mut stood, mut changes) = (Vec::new(), Vec::new());
+    for (sid, kind) in which {
+        let one = user_sessions::end(state, sid, *kind);
+        let Outcome::Ended { sessions, .. } = one.outcome else { return one };
+        stood.extend(sessions);
+        changes.extend(one.changes);
+    }
+    changes.extend(entries(state, &of(stood.iter(), None, notify)));
+    Decision { outcome: Outcome::Ended { sessions: stood, now: state.clock }, changes }
+}
+
 /// Decides `EndUser`.
 pub(crate) fn end_user(state: &State, end: &EndUser) -> Decision {
     let EndUser { realm, user, notify } = end;

@@ -85,13 +85,11 @@ async fn end(
     let own = &visitor.identity.session;
     let now = core.sessions.view().await?.now();
     let issuer = call.origin.issuer(&visitor.realm.realm);
-    let mut count = 0;
-    for session in core.sessions.of_user(&own.realm, &own.user, ALL_KINDS).await? {
-        if session.sid == own.sid || !chosen(&name_of(&session.sid)) {
-            continue;
-        }
-        let realm = (&*visitor.realm, issuer.as_str());
-        count += backchannel::end(core, realm, (&session.sid, session.kind)).await?.len();
+    let mut held = core.sessions.of_user(&own.realm, &own.user, ALL_KINDS).await?;
+    held.retain(|session| session.sid != own.sid && chosen(&name_of(&session.sid)));
+    let which: Vec<_> = held.iter().map(|session| (session.sid.clone(), session.kind)).collect();
+    let ended = backchannel::end_several(core, (&visitor.realm, &issuer), &which).await?;
+    for session in &ended {
         core.events.emit(&Event {
             time: now,
             kind: "LOGOUT".into(),
@@ -102,7 +100,7 @@ async fn end(
             ..Event::default()
         });
     }
-    Ok(count)
+    Ok(ended.len())
 }
 
 async fn page(core: &Core, visitor: &Visitor, done: Option<&str>) -> Result<Page, Error> {

@@ -114,10 +114,14 @@ impl Protocol for OpenIdConnect {
         .boxed()
     }
 
-    fn end<'a>(&'a self, browser: &'a Browser, sid: &'a str, kind: Kind) -> BoxFuture<'a, Result<(), Error>> {
+    fn end<'a>(
+        &'a self,
+        browser: &'a Browser,
+        which: &'a [(String, Kind)],
+    ) -> BoxFuture<'a, Result<(), Error>> {
         async move {
             let issuer = browser.origin.issuer(&browser.realm.realm);
-            backchannel::end(&self.core, (&browser.realm, &issuer), (sid, kind)).await.map(drop)
+            backchannel::end_several(&self.core, (&browser.realm, &issuer), which).await.map(drop)
         }
         .boxed()
     }

@@ -138,8 +138,10 @@ async fn end(
     }
     let realm = (&*asked.realm, asked.issuer.as_str());
     if kind == SessionKind::Offline {
-        // First, so that whoever asks again after a failure is not told that all is done.
-        backchannel::end(&oidc.core, realm, (sid, SessionKind::Online)).await?;
+        let both = [SessionKind::Online, kind].map(|kind| (sid.to_owned(), kind));
+        let mut ended = backchannel::end_several(&oidc.core, realm, &both).await?;
+        ended.retain(|session| session.kind == kind);
+        return Ok(ended);
     }
     Ok(backchannel::end(&oidc.core, realm, (sid, kind)).await?)
 }

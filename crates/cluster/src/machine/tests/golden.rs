@@ -224,10 +224,10 @@ fn others() -> [Command; 14] {
 }
 
 /// What came since, in its order in the enum; not part of the state below.
-fn latest() -> [Command; 8] {
+fn latest() -> [Command; 9] {
     let notify = NoticeTo { issuer: "https://id.test/lab".into(), clients: None };
     [
-        Command::EndUser(EndUser { realm: lab(), user: alice(), notify }),
+        Command::EndUser(EndUser { realm: lab(), user: alice(), notify: notify.clone() }),
         Command::SignIn(SignIn {
             session: SessionStep::Start(first_start(), Kind::Offline),
             attempt: Some(7),
@@ -243,6 +243,7 @@ fn latest() -> [Command; 8] {
             client: shop(),
             token: RevokedToken::Access(lab(), "jti".into(), DurationMs(MINUTE)),
         }),
+        Command::EndSessions { sessions: vec![(SID.into(), Kind::Offline)], notify },
     ]
 }
 

@@ -101,6 +101,10 @@ fn of_session(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) 
             Command::RevokeGrant(RevokeGrant { sid, client, token })
         }
         5 => Command::EndClientSession { sid, kind, client, or_session: small > 1 },
+        6 if small > 1 => {
+            let notify = NoticeTo { issuer: "https://id.test/lab".into(), clients: Some(vec![client]) };
+            Command::EndSessions { sessions: vec![(sid.clone(), Kind::Online), (sid, Kind::Offline)], notify }
+        }
         6 => Command::EndSession { sid, kind },
         7 => {
             let scope = match small {

@@ -76,22 +76,14 @@ fn system(session: &UserSession) -> String {
 pub(super) async fn end_all(call: &Call) -> Result<Reply, Refusal> {
     call.require(MANAGES)?;
     let with_own = call.ask.query.get("current") == Some("true");
-    for session in held(call, ALL_KINDS).await? {
-        if with_own || !is_own(call, &session) {
-            end_one(call, &session).await?;
-        }
-    }
+    end_chosen(call, |session| with_own || !is_own(call, session)).await?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE /sessions/{id}`: one of his own; another's is none.
 pub(super) async fn end(call: &Call, sid: &str) -> Result<Reply, Refusal> {
     call.require(MANAGES)?;
-    for session in held(call, ALL_KINDS).await? {
-        if session.sid == sid {
-            end_one(call, &session).await?;
-        }
-    }
+    end_chosen(call, |session| session.sid == sid).await?;
     Ok(Reply::Nothing)
 }
 
@@ -100,20 +92,25 @@ async fn held(call: &Call, kinds: &[Kind]) -> Result<Vec<Arc<UserSession>>, Erro
     call.core.sessions.of_user(realm, user, kinds).await
 }
 
-async fn end_one(call: &Call, session: &UserSession) -> Result<(), Error> {
+async fn end_chosen(call: &Call, chosen: impl Fn(&UserSession) -> bool) -> Result<(), Error> {
+    let mut held = held(call, ALL_KINDS).await?;
+    held.retain(|session| chosen(session));
+    let which: Vec<_> = held.iter().map(|session| (session.sid.clone(), session.kind)).collect();
     let realm = (&*call.bearer.realm, call.issuer.as_str());
-    Box::pin(backchannel::end(&call.core, realm, (&session.sid, session.kind))).await?;
+    let ended = Box::pin(backchannel::end_several(&call.core, realm, &which)).await?;
     let now = call.core.sessions.view().await?.now();
-    call.core.events.emit(&Event {
-        time: now,
-        kind: "LOGOUT".into(),
-        realm_id: session.realm.clone(),
-        client_id: Some(call.bearer.client.client.client_id.clone()),
-        user_id: Some(session.user.to_string()),
-        session_id: Some(session.sid.clone()),
-        ip_address: Some(call.ask.origin.client_ip.to_string()),
-        ..Event::default()
-    });
+    for session in ended {
+        call.core.events.emit(&Event {
+            time: now,
+            kind: "LOGOUT".into(),
+            realm_id: session.realm.clone(),
+            client_id: Some(call.bearer.client.client.client_id.clone()),
+            user_id: Some(session.user.to_string()),
+            session_id: Some(session.sid.clone()),
+            ip_address: Some(call.ask.origin.client_ip.to_string()),
+            ..Event::default()
+        });
+    }
     Ok(())
 }
 
