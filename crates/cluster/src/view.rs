@@ -16,7 +16,10 @@ use crate::{
         DeviceRequest, Hash, LeaseState, LoginFailures, Notice, OnceKey, Outcome, PendingKind, Polled,
     },
     handle::Sid,
-    maps::{device_codes, leases, login_failures, outbox, pending, revocations, single_use, user_sessions},
+    maps::{
+        device_codes, leases, login_failures, outbox, pending, pushed_requests, revocations, single_use,
+        user_sessions,
+    },
     session::{Kind, UserSession},
     shared::Shared,
 };
@@ -112,6 +115,11 @@ impl View {
     pub fn device_answer(&self, slot: u16, device_code: &Hash, client: &ClientUuid) -> Polled {
         let decision = device_codes::poll(&self.shared.read(), slot, device_code, client);
         if let Outcome::Polled(polled) = decision.outcome { polled } else { Polled::Unknown }
+    }
+
+    /// Whether a pushed request waits for that client.
+    pub fn is_pushed(&self, realm: &RealmId, handle: &str, client: &ClientUuid) -> bool {
+        pushed_requests::take(&self.shared.read(), realm, handle, client).outcome != Outcome::Kept(None)
     }
 
     /// Who holds a job now.

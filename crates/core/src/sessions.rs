@@ -452,6 +452,10 @@ impl Sessions {
         handle: String,
         client: &ClientUuid,
     ) -> Result<Option<Vec<u8>>, Error> {
+        // Anybody can make a handle up, and must not fill the log with it.
+        if !self.view().await?.is_pushed(realm, &handle, client) {
+            return Ok(None);
+        }
         let (realm, client) = (realm.clone(), client.clone());
         match self.write(Command::TakePushed { realm, handle, client }).await? {
             Outcome::Kept(value) => Ok(value),

@@ -8,7 +8,7 @@ use super::Counted;
 use crate::{
     device,
     exchange::{REFRESH, exchange, service},
-    shop::{Reply, Shop, claims, parameter, reply},
+    shop::{REDIRECT, Reply, Shop, claims, parameter, reply},
 };
 
 #[tokio::test]
@@ -114,5 +114,21 @@ async fn all_other_devices_are_signed_out_by_one_command() -> Result<()> {
     for tokens in others {
         assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_pushed_request_that_is_not_there_is_no_command() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = server.keyraft.realm("steps", json!({})).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let wishes = [("response_type", "code"), ("redirect_uri", REDIRECT)];
+    let pushed = server.writes(1, "push", shop.post("ext/par/request", &wishes)).await?;
+    let request = shop.authorize(&[("request_uri", pushed.text("request_uri")?)])?;
+
+    server.writes(2, "its use, then the login", agent.sign_in(&request, &alice)).await?;
+
+    assert_eq!(server.writes(0, "used up", agent.open(&request)).await?.status, 400);
     Ok(())
 }
