@@ -136,3 +136,22 @@ async fn a_code_is_good_for_its_own_device_with_its_own_proof_for_its_time() -> 
     assert_eq!(poll(&shop, &device, &[]).await?.refusal(), (400, "expired_token"));
     Ok(())
 }
+
+#[tokio::test]
+async fn a_consent_that_adds_nothing_is_not_stored_again() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("second-television", json!({})).await?;
+    let (shop, alice) = (television(&realm, "600").await?, realm.person("alice").await?);
+    let mut dates = Vec::new();
+
+    for _ in 0..2 {
+        let (device, user) = begin(&shop, &[]).await?;
+        enter(&mut Agent::new(&keyraft), &shop, &user, &alice, "accept").await?;
+        assert_eq!(poll(&shop, &device, &[]).await?.status, 200);
+        let given = keyraft.read(&realm.path(&format!("/users/{}/consents", alice.id))).await?;
+        dates.push(given[0]["lastUpdatedDate"].as_i64().context("a date")?);
+    }
+
+    assert_eq!(dates[0], dates[1]);
+    Ok(())
+}

@@ -262,6 +262,10 @@ impl Core {
         scopes: &[ScopeId],
         now: UnixMs,
     ) -> Result<(), Error> {
+        let known = self.consent(realm, user, client).await?;
+        if known.is_some_and(|known| scopes.iter().all(|scope| known.scopes.contains(scope))) {
+            return Ok(());
+        }
         self.write(async |tx| {
             let given = consents::find(&tx, realm, user, client).await?;
             let created = given.as_ref().map_or(now, |consent| consent.created);
