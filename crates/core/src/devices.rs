@@ -1,6 +1,8 @@
 //! Devices without a browser, as the cluster keeps them while they wait for a person (RFC 8628).
 
-use keyraft_cluster::command::{Command, DeviceDecision, Hash, OfflineGrant, Outcome, Polled, StartDevice};
+use keyraft_cluster::command::{
+    Command, DeviceDecision, Hash, OfflineGrant, Outcome, Polled, SessionStep, SignIn, StartDevice,
+};
 use keyraft_model::{ClientUuid, RealmId};
 
 use crate::{
@@ -34,6 +36,25 @@ impl Sessions {
         match self.write(Command::DecideDevice { realm: realm.clone(), user_code, decision }).await? {
             Outcome::Decided(decided) => Ok(decided),
             other => Err(unexpected(&other)),
+        }
+    }
+
+    /// Signs a person in and notes his yes for the device of that user code; `None`: none waits, and nothing was done.
+    ///
+    /// His failures are forgotten where `is_counted` says so.
+    ///
+    /// # Errors
+    /// As [`Sessions::start`].
+    pub async fn approve_device(
+        &self,
+        session: SessionStep,
+        user_code: Hash,
+        is_counted: bool,
+    ) -> Result<Option<Started>, Error> {
+        let sign_in = Box::new(SignIn { session, attempt: None, is_counted });
+        match self.write(Command::ApproveDevice(sign_in, user_code)).await? {
+            Outcome::Decided(_) => Ok(None),
+            outcome => started(outcome).map(Some),
         }
     }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    command::{NewClientSession, NewCode},
+    command::{Hash, NewClientSession, NewCode},
     session::{Kind, Notes, UserSession},
 };
 use keyraft_core::{ClientView, Error, RealmView, UserRecord};
@@ -95,6 +95,8 @@ pub struct Grant {
     pub secret: String,
     /// Notes of the user session.
     pub notes: Notes,
+    /// The user code of a device that waits for this login.
+    pub device: Option<Hash>,
 }
 
 /// Details of an event, by name.
@@ -172,4 +174,6 @@ pub struct Granted<'a> {
     pub secret: &'a str,
     /// The log's clock.
     pub now: UnixMs,
+    /// Whether [`Grant::device`] was still waiting, and is let in.
+    pub has_device: bool,
 }

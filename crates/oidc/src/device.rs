@@ -9,7 +9,6 @@ mod codes;
 pub(crate) mod page;
 
 use keyraft_cluster::command::{DeviceDecision, Hash};
-use keyraft_cluster::session::{Notes, UserSession};
 use keyraft_core::{Core, Error};
 use keyraft_login::protocol::{Browser, Refused};
 use keyraft_model::Client;
@@ -21,19 +20,9 @@ pub(crate) fn is_allowed(client: &Client) -> bool {
     client.is_attribute("oauth2.device.authorization.grant.enabled")
 }
 
-/// Tells the device that its person said yes, in that session. Gives the address where he reads how it ended.
-pub(crate) async fn approve(
-    core: &Core,
-    browser: &Browser,
-    user_code: Hash,
-    scope: &str,
-    session: &UserSession,
-) -> Result<String, Error> {
-    let (sid, user) = (session.sid.clone(), session.user.clone());
-    let decision = DeviceDecision::Approve { sid, user, scope: scope.to_owned(), notes: Notes::new() };
-    let realm = &browser.realm.realm;
-    let waited = core.sessions.decide_device(&realm.id, user_code, decision).await?;
-    Ok(page::ended_at(&browser.origin.issuer(realm), (!waited).then_some("expired_token")))
+/// The address where a person who said yes reads how it ended.
+pub(crate) fn approved(browser: &Browser, waited: bool) -> String {
+    page::ended_at(&browser.origin.issuer(&browser.realm.realm), (!waited).then_some("expired_token"))
 }
 
 /// The same for a login that came to no good end. Only of a person's own no the device is told: he may begin anew.

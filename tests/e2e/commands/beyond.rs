@@ -132,3 +132,20 @@ async fn a_pushed_request_that_is_not_there_is_no_command() -> Result<()> {
     assert_eq!(server.writes(0, "used up", agent.open(&request)).await?.status, 400);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_device_is_let_in_by_the_command_that_signs_its_person_in() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = server.keyraft.realm("steps", json!({})).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let tv = device::television(&realm, "600").await?;
+    // The first consent is a change of the user, of which caches are told.
+    for (commands, what) in [(2, "first consent"), (1, "next device")] {
+        let (code, typed) = device::begin(&tv, &[]).await?;
+
+        server.writes(commands, what, device::enter(&mut agent, &tv, &typed, &alice, "accept")).await?;
+
+        assert_eq!(device::poll(&tv, &code, &[]).await?.status, 200);
+    }
+    Ok(())
+}

@@ -303,4 +303,7 @@ pub enum Command {
         /// Who is told.
         notify: NoticeTo,
     },
+    /// [`Command::SignIn`], and a yes for the device of that user code in that session, both or neither. Where no device
+    /// waits the answer is `Decided(false)`.
+    ApproveDevice(Box<SignIn>, Hash),
 }

@@ -8,14 +8,15 @@ use std::sync::Arc;
 use keyraft_model::{ClientUuid, RealmId, UnixMs};
 
 use crate::{
-    command::{DeviceDecision, DeviceRequest, Hash, OfflineGrant, Outcome, Polled, StartDevice},
+    command::{DeviceDecision, DeviceRequest, Hash, OfflineGrant, Outcome, Polled, SignIn, StartDevice},
     handle::{SLOTS, digest, slot_of_user_code},
     machine::{
         State,
         change::{Change, Decision},
         record::{Device, DeviceState},
     },
-    maps::{clients, room},
+    maps::{clients, room, user_sessions},
+    session::Notes,
 };
 
 /// Decides `StartDevice`. A user code that is in use already is refused: the caller draws another.
@@ -55,6 +56,20 @@ pub(crate) fn decide(
     };
     let decided = Device { state: DeviceState::Decided(decision.clone()), ..device.clone() };
     Decision::with(Outcome::Decided(true), Change::Device { slot, key, device: Arc::new(decided) })
+}
+
+/// Decides `ApproveDevice`: the device gets the scope that its client has in the session.
+pub(crate) fn approve(state: &State, sign_in: &SignIn, user_code: &Hash) -> Decision {
+    let mut decision = user_sessions::sign_in(state, sign_in);
+    let Outcome::Started { session, .. } = &decision.outcome else { return decision };
+    let asked = request(state, &session.realm, user_code, state.clock);
+    let Some(held) = asked.and_then(|asked| session.clients.get(&asked.client)) else {
+        return Decision::only(Outcome::Decided(false));
+    };
+    let (sid, user, scope) = (session.sid.clone(), session.user.clone(), held.scope.clone());
+    let yes = DeviceDecision::Approve { sid, user, scope, notes: Notes::new() };
+    decision.changes.extend(decide(state, &session.realm, user_code, &yes).changes);
+    decision
 }
 
 /// Decides `PollDevice`.
@@ -121,12 +136,7 @@ pub(crate) fn request(
 impl Device {
     /// The marker that stays until the codes would have expired.
     fn spent(&self) -> Self {
-        Self {
-            scope: String::new(),
-            notes: crate::session::Notes::new(),
-            state: DeviceState::Spent,
-            ..self.clone()
-        }
+        Self { scope: String::new(), notes: Notes::new(), state: DeviceState::Spent, ..self.clone() }
     }
 }
 

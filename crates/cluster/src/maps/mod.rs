@@ -98,6 +98,7 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         Command::AttachHeir(attach, giver) => clients::attach(state, attach, Some(giver)),
         Command::RevokeGrant(revoke) => heirs::revoke(state, revoke),
         Command::EndSessions { sessions, notify } => outbox::end_several(state, sessions, notify),
+        Command::ApproveDevice(sign_in, user_code) => device_codes::approve(state, sign_in, user_code),
         Command::Changed { entries } => {
             let change = Change::Changed(entries.clone());
             Decision::with(Outcome::Done { now: state.clock }, change)

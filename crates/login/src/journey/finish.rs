@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_cluster::{
-    command::{AttachClient, LoginTaken, SessionStep, StartSession},
+    command::{AttachClient, Hash, LoginTaken, SessionStep, StartSession},
     handle,
     session::{Kind, UserSession},
 };
@@ -48,16 +48,22 @@ impl Journey {
             Ok(grant) => grant,
             Err(why) => return Ok(self.tell(why).await),
         };
-        let secret = grant.secret.clone();
-        let started = if joined.is_some() {
-            self.join(&sid, &user, grant, &finished).await?
+        let (secret, device) = (grant.secret.clone(), grant.device);
+        let step = if joined.is_some() {
+            self.join(&sid, &user, grant, &finished)
         } else {
-            self.start(sid, &user, grant, &finished).await?
+            self.start(sid, &user, grant, &finished)
+        };
+        let approved = self.approve(device, &step).await?;
+        let has_device = approved.is_some();
+        let started = match approved {
+            Some(started) => started,
+            None => self.take_step(step).await?,
         };
         match started {
             Started::Started { session, now } => {
                 self.sign_in(&session, &user.user.username, now).await?;
-                let granted = Granted { session: &session, secret: &secret, now };
+                let granted = Granted { session: &session, secret: &secret, now, has_device };
                 let protocol = Arc::clone(&self.login.parts().protocol);
                 let (response, told) =
                     protocol.respond(&self.browser, &self.request, &finished, granted).await;
@@ -105,13 +111,7 @@ impl Journey {
         Box::pin(self.next()).await
     }
 
-    async fn start(
-        &mut self,
-        sid: String,
-        user: &UserRecord,
-        grant: Grant,
-        finished: &Finished,
-    ) -> Result<Started, Error> {
+    fn start(&self, sid: String, user: &UserRecord, grant: Grant, finished: &Finished) -> SessionStep {
         let realm = &self.browser.realm;
         let remember_me = self.tab.remember_me && realm.realm.remember_me;
         let mut notes = grant.notes;
@@ -133,16 +133,10 @@ impl Journey {
             code: grant.code,
             login: Some(self.taken()),
         };
-        self.take_step(SessionStep::Start(start, Kind::Online)).await
+        SessionStep::Start(start, Kind::Online)
     }
 
-    async fn join(
-        &mut self,
-        sid: &str,
-        user: &UserRecord,
-        grant: Grant,
-        finished: &Finished,
-    ) -> Result<Started, Error> {
+    fn join(&self, sid: &str, user: &UserRecord, grant: Grant, finished: &Finished) -> SessionStep {
         let mut notes = grant.notes;
         if finished.is_fresh {
             notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
@@ -157,7 +151,17 @@ impl Journey {
             login: Some(self.taken()),
             notes,
         };
-        self.take_step(SessionStep::Attach(attach)).await
+        SessionStep::Attach(attach)
+    }
+
+    /// Takes the step and lets a device in with it; `None`: none waits, and the step is still to be taken.
+    async fn approve(&mut self, device: Option<Hash>, step: &SessionStep) -> Result<Option<Started>, Error> {
+        let Some(user_code) = device else { return Ok(None) };
+        let sessions = &self.login.parts().core.sessions;
+        // The consent page has done so before; this command uses up no one-time code.
+        self.attempt.settle(sessions).await?;
+        let is_counted = self.is_fresh() && self.browser.realm.realm.brute_force_protected;
+        Box::pin(sessions.approve_device(step.clone(), user_code, is_counted)).await
     }
 
     /// Only a proof ends the count of failures: a cookie says nothing of who guesses the password meanwhile.

@@ -61,7 +61,13 @@ impl Protocol for OpenIdConnect {
             challenge,
             notes: asked.code_notes(),
         });
-        Ok(Grant { client: client_session(realm, client, &asked, acr), code, secret, notes: Notes::new() })
+        Ok(Grant {
+            client: client_session(realm, client, &asked, acr),
+            code,
+            secret,
+            notes: Notes::new(),
+            device: asked.device,
+        })
     }
 
     fn told(&self, request: &LoginRequest) -> Told {
@@ -91,11 +97,9 @@ impl Protocol for OpenIdConnect {
         let Some(asked) = Continuation::from_bytes(&request.continuation) else {
             return ready((Self::broken(browser), Told::new())).boxed();
         };
-        if let Some(code) = asked.device {
-            let told = async move {
-                device::approve(&self.core, browser, code, &asked.scope, granted.session).await
-            };
-            return told.map(|page| (to_page(browser, page), Told::new())).boxed();
+        if asked.device.is_some() {
+            let page = device::approved(browser, granted.has_device);
+            return ready((redirect(StatusCode::FOUND, &page), Told::new())).boxed();
         }
         async move {
             let mut answer = asked.success(browser, request, finished, &granted);

@@ -224,7 +224,7 @@ fn others() -> [Command; 14] {
 }
 
 /// What came since, in its order in the enum; not part of the state below.
-fn latest() -> [Command; 9] {
+fn latest() -> [Command; 10] {
     let notify = NoticeTo { issuer: "https://id.test/lab".into(), clients: None };
     [
         Command::EndUser(EndUser { realm: lab(), user: alice(), notify: notify.clone() }),
@@ -244,6 +244,14 @@ fn latest() -> [Command; 9] {
             token: RevokedToken::Access(lab(), "jti".into(), DurationMs(MINUTE)),
         }),
         Command::EndSessions { sessions: vec![(SID.into(), Kind::Offline)], notify },
+        Command::ApproveDevice(
+            Box::new(SignIn {
+                session: SessionStep::Attach(attach(SID, blog())),
+                attempt: None,
+                is_counted: false,
+            }),
+            [3; 32],
+        ),
     ]
 }
 

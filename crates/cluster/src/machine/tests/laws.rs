@@ -229,6 +229,11 @@ fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
             lifespan: DurationMs(10 * MINUTE),
             interval: DurationMs(5 * SECOND),
         }),
+        7 if small == 3 => {
+            let start = crate::command::StartSession { sid: fixed_sid(&user, number), ..start(&user) };
+            let session = SessionStep::Start(start, Kind::Online);
+            Command::ApproveDevice(Box::new(SignIn { session, attempt: None, is_counted: true }), user_code)
+        }
         7 => {
             let decision = match small {
                 0 => DeviceDecision::Deny,
