@@ -17,13 +17,13 @@ const PUSH: &str = "ext/par/request";
 const WISHES: [(&str, &str); 2] = [("response_type", "code"), ("redirect_uri", REDIRECT)];
 
 /// Whoever holds the key.
-struct Holder<'a> {
+pub(crate) struct Holder<'a> {
     realm: &'a Realm<'a>,
     key: Forge,
 }
 
 impl<'a> Holder<'a> {
-    fn new(realm: &'a Realm<'a>) -> Result<Self> {
+    pub(crate) fn new(realm: &'a Realm<'a>) -> Result<Self> {
         Ok(Self { realm, key: Forge::new()? })
     }
 
@@ -48,7 +48,7 @@ impl<'a> Holder<'a> {
     }
 
     /// Asks an endpoint with a fresh proof.
-    async fn post(&self, client: &str, endpoint: &str, form: &[(&str, &str)]) -> Result<Reply> {
+    pub(crate) async fn post(&self, client: &str, endpoint: &str, form: &[(&str, &str)]) -> Result<Reply> {
         let request = self.realm.keyraft().http().post(self.realm.endpoint(endpoint));
         let request = request.header("DPoP", self.proof("POST", endpoint, &json!({}))?);
         reply(request.basic_auth(client, Some(SECRET)).form(form)).await

@@ -8,6 +8,7 @@ use super::Counted;
 use crate::{
     device,
     exchange::{REFRESH, exchange, service},
+    possession::Holder,
     shop::{REDIRECT, Reply, Shop, claims, parameter, reply},
 };
 
@@ -147,5 +148,25 @@ async fn a_device_is_let_in_by_the_command_that_signs_its_person_in() -> Result<
 
         assert_eq!(device::poll(&tv, &code, &[]).await?.status, 200);
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn tokens_in_the_front_channel_cost_nothing_more_and_a_proof_its_id() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = server.keyraft.realm("steps", json!({})).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let shop = Shop::open_with(&realm, "shop", json!({ "implicitFlowEnabled": true })).await?;
+    for kind in ["code id_token token", "id_token token"] {
+        let request = shop.authorize(&[("response_type", kind), ("nonce", "n")])?;
+        server.writes(1, kind, agent.sign_in(&request, &alice)).await?;
+    }
+    let (holder, code) = (Holder::new(&realm)?, shop.code(&mut agent, &alice).await?);
+    let own = [("grant_type", "client_credentials")];
+    let hers = [("grant_type", "authorization_code"), ("code", &code), ("redirect_uri", REDIRECT)];
+
+    server.writes(0, "own token", shop.token(&own)).await?.text("access_token")?;
+    server.writes(1, "own token with a proof", holder.post("shop", "token", &own)).await?;
+    server.writes(2, "code with a proof", holder.post("shop", "token", &hers)).await?;
     Ok(())
 }
