@@ -12,6 +12,7 @@ mod admin;
 mod apply;
 mod authority;
 mod back_channel;
+mod bad_rows;
 mod code;
 mod commands;
 mod conditions;

@@ -74,6 +74,14 @@ impl Core {
         Ok(values(clients::list(&self.store, &realm.realm.id, search, first, max).await?))
     }
 
+    /// The clients that everybody is shown among his applications.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn always_shown_clients(&self, realm: &RealmId) -> Result<Vec<Client>, Error> {
+        Ok(clients::always_shown(&self.store, realm).await?)
+    }
+
     /// The `client_id` of each of these clients that is still there.
     ///
     /// # Errors

@@ -16,6 +16,7 @@ statements! {
     LIST = "SELECT id, doc, ver FROM client WHERE realm_id = $1 ORDER BY client_id LIMIT $2 OFFSET $3";
     SEARCH = "SELECT id, doc, ver FROM client \
                WHERE realm_id = $1 AND client_id_key LIKE $2 ESCAPE '!' ORDER BY client_id LIMIT $3 OFFSET $4";
+    MENTIONING = "SELECT id, doc, ver FROM client WHERE realm_id = $1 AND doc LIKE $2 ESCAPE '!' ORDER BY id";
     COUNT = "SELECT count(*) FROM client WHERE realm_id = $1";
     INSERT = "INSERT INTO client (realm_id, id, client_id, client_id_key, doc, ver) \
               VALUES ($1, $2, $3, $4, $5, $6)";
@@ -77,6 +78,22 @@ pub async fn list(
         }
     };
     rows.iter().map(|row| from_row(on, realm, sql, row)).collect()
+}
+
+/// The clients that everybody is shown among his applications.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn always_shown(on: &impl Source, realm: &RealmId) -> Result<Vec<Client>, Error> {
+    let mut found = mentioning(on, realm, r#"%"alwaysDisplayInConsole":true%"#).await?;
+    found.retain(|client| client.always_display_in_console);
+    Ok(found)
+}
+
+/// Clients whose text fits a pattern: the others, which may be thousands, are neither sent nor unsealed.
+async fn mentioning(on: &impl Source, realm: &RealmId, pattern: &str) -> Result<Vec<Client>, Error> {
+    let rows = on.rows(MENTIONING, args![realm.as_str(), pattern]).await?;
+    rows.iter().map(|row| Ok(from_row(on, realm, MENTIONING, row)?.value)).collect()
 }
 
 /// How many clients a realm has.

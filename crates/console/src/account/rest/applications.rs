@@ -27,8 +27,7 @@ pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     let given = call.core.list_consents(realm, user).await?;
     let consented = given.iter().map(|consent| consent.client.clone());
     let mut all: BTreeSet<ClientUuid> = consented.chain(online.iter().chain(&offline).cloned()).collect();
-    let clients = call.core.list_clients(&call.bearer.realm, None, 0, None).await?;
-    all.extend(clients.into_iter().filter(|client| client.always_display_in_console).map(|client| client.id));
+    all.extend(call.core.always_shown_clients(realm).await?.into_iter().map(|client| client.id));
     let wanted = call.ask.query.filled("name").map(str::to_lowercase);
     let mut shown = Vec::new();
     for id in all {
