@@ -236,3 +236,30 @@ async fn a_password_alone_removes_no_device() -> Result<()> {
     assert_eq!(high.remove_codes().await?, 204);
     Ok(())
 }
+
+#[tokio::test]
+async fn the_password_grant_climbs_to_its_clients_minimum() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let level = |name: &str| configured("conditional-level-of-authentication", "REQUIRED", name);
+    let check = |what: &str| step(&format!("direct-grant-validate-{what}"), "REQUIRED");
+    let flows = [
+        flow("climb", true, vec![part("first", "CONDITIONAL"), part("second", "CONDITIONAL")]),
+        flow("first", false, vec![level("1"), check("username"), check("password")]),
+        flow("second", false, vec![level("2"), check("otp")]),
+    ];
+    let configs = ["1", "2"].map(|level| config(level, json!({ "loa-condition-level": level })));
+    let settings =
+        json!({ "authenticationFlows": flows, "authenticatorConfig": configs, "directGrantFlow": "climb" });
+    let realm = keyraft.realm("direct", settings).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let attributes = json!({ "acr.loa.map": r#"{"gold":2}"#, "minimum.acr.value": "gold" });
+    let bank = Shop::open_with(&realm, "bank", json!({ "attributes": attributes })).await?;
+    let code = code_now(&alice.otp_secret);
+    let form =
+        [("grant_type", "password"), ("username", "alice"), ("password", &alice.password), ("otp", &code)];
+
+    assert_eq!(claims(shop.token(&form[..3]).await?.text("access_token")?)?["acr"], "1");
+    assert_eq!(bank.token(&form[..3]).await?.refusal(), (400, "invalid_grant"));
+    assert_eq!(claims(bank.token(&form).await?.text("access_token")?)?["acr"], "gold");
+    Ok(())
+}

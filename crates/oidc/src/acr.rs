@@ -140,9 +140,9 @@ pub(crate) fn reached(realm: &Realm, client: &Client, asked: &[String], finished
     Names::of(realm, client).call(level, asked)
 }
 
-/// What tokens say of who sent a password along.
-pub(crate) fn of_password(realm: &Realm, client: &Client) -> String {
-    Names::of(realm, client).call(1, &[])
+/// What tokens say of who sent a password along, and came to that level.
+pub(crate) fn of_password(realm: &Realm, client: &Client, level: i64) -> String {
+    Names::of(realm, client).call(level, &[])
 }
 
 #[cfg(test)]

@@ -10,16 +10,27 @@ use keyraft_core::{
 use keyraft_crypto::Secret;
 use keyraft_login::authenticator::{Authenticator, Condition};
 use keyraft_login::conditions::Circumstances;
-use keyraft_login::flow::{self, Facts, Flows, Progress, Refusal, Step};
+use keyraft_login::flow::{
+    self, Facts, Flows, Progress, Refusal, Step,
+    levels::{self, Levels},
+};
 use keyraft_model::{AuthenticatorConfig, Credential};
 
 use crate::{
+    acr,
     grants::{GrantError, Redemption},
     tokens::GrantedScopes,
 };
 
 /// A flow that asks more often than this asks in a circle.
 const MAX_STEPS: usize = 16;
+
+/// Who presented the credentials, and how well he proved it.
+pub(crate) struct Proven {
+    pub(crate) user: Arc<UserRecord>,
+    /// The level of authentication; 1 where the client asks for none, or the flow knows none.
+    pub(crate) level: i64,
+}
 
 /// Finds out who presents these credentials, by the flow of the client or the realm. The last attempt that was right is
 /// left in `attempt`, whatever comes of it.
@@ -30,17 +41,24 @@ const MAX_STEPS: usize = 16;
 pub(crate) async fn authenticate(
     request: Redemption<'_>,
     attempt: &mut RightAttempt,
-) -> Result<Arc<UserRecord>, GrantError> {
+) -> Result<Proven, GrantError> {
     let realm = &request.asked.realm;
     let roles = request.oidc.core.roles_of_conditions(realm).await?;
-    let mut walk = Walk { request, roles, attempt, person: Person::default(), progress: Progress::default() };
+    // Else this grant would be the way around the second factor that the client's minimum stands for.
+    let levels = Levels { asked: acr::minimum(&realm.realm, &request.client.client), ..Levels::default() };
+    let mut walk =
+        Walk { request, roles, levels, attempt, person: Person::default(), progress: Progress::default() };
     let flows = Flows::new(&realm.flows, &realm.configs);
     let alias = flow_alias(&request, flows);
     for _ in 0..MAX_STEPS {
         let step =
             flow::next(flows, alias, &walk.progress, &walk).map_err(|refusal| refused(&refusal, alias))?;
         match step {
-            Step::Done => return walk.finish().await,
+            Step::Done => {
+                let level =
+                    walk.levels.asked.and_then(|_| levels::reached(flows, alias, &walk.progress, &walk));
+                return Ok(Proven { level: level.unwrap_or(1), user: walk.finish().await? });
+            }
             Step::Ask(execution, authenticator) => {
                 let id = execution.id.clone();
                 let kind = walk.ask(authenticator).await?;
@@ -90,6 +108,7 @@ struct Walk<'a> {
     request: Redemption<'a>,
     /// The roles that conditions of the realm's flows name.
     roles: NamedRoles,
+    levels: Levels,
     attempt: &'a mut RightAttempt,
     person: Person,
     progress: Progress,
@@ -226,6 +245,10 @@ impl Facts for Walk<'_> {
 
     fn has_credential(&self, kind: &str) -> bool {
         self.person.credentials.iter().any(|credential| credential.kind == kind)
+    }
+
+    fn levels(&self) -> &Levels {
+        &self.levels
     }
 
     fn is_passively_proven(&self, _: Authenticator) -> bool {

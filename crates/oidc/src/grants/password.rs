@@ -7,12 +7,12 @@ use keyraft_cluster::command::{NewClientSession, SessionStep, StartSession};
 use keyraft_cluster::handle;
 use keyraft_cluster::session::{Kind, Notes};
 use keyraft_core::sessions::{Started, new_limits};
-use keyraft_core::{Error, UserRecord, attempts::RightAttempt, limits};
+use keyraft_core::{Error, attempts::RightAttempt, limits};
 use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{GrantError, Redemption};
 use crate::acr;
-use crate::direct_grant;
+use crate::direct_grant::{self, Proven};
 use crate::notes;
 use crate::tokens::issue::Authorization;
 
@@ -40,16 +40,16 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
 
 async fn sign_in(request: Redemption<'_>, attempt: &mut RightAttempt) -> Result<Authorization, GrantError> {
     let scopes = request.requested_scopes()?;
-    let user = direct_grant::authenticate(request, attempt).await?;
+    let proven = direct_grant::authenticate(request, attempt).await?;
     let asks_for_offline = scopes.is_offline();
-    let scopes = scopes.permitted(&request.asked.realm, &user);
+    let scopes = scopes.permitted(&request.asked.realm, &proven.user);
     if asks_for_offline && !scopes.is_offline() {
         return Err(GrantError::OfflineNotAllowed);
     }
     let scope = scopes.all();
     // An offline session alone, as in Keycloak: no browser stands behind another one.
     let kind = if scopes.is_offline() { Kind::Offline } else { Kind::Online };
-    let step = SessionStep::Start(new_session(&request, &user, &scope, kind), kind);
+    let step = SessionStep::Start(new_session(&request, &proven, &scope, kind), kind);
     let (session, now) = match request.oidc.core.sessions.sign_in(&request.asked.realm, step, attempt).await?
     {
         Started::Started { session, now } => (*session, now),
@@ -57,7 +57,7 @@ async fn sign_in(request: Redemption<'_>, attempt: &mut RightAttempt) -> Result<
     };
     Ok(Authorization {
         grant: GrantType::Password,
-        user,
+        user: proven.user,
         scope,
         narrowed: None,
         session: Some(session),
@@ -72,8 +72,10 @@ async fn sign_in(request: Redemption<'_>, attempt: &mut RightAttempt) -> Result<
     })
 }
 
-fn new_session(request: &Redemption<'_>, user: &UserRecord, scope: &str, kind: Kind) -> StartSession {
+fn new_session(request: &Redemption<'_>, proven: &Proven, scope: &str, kind: Kind) -> StartSession {
     let (realm, client) = (&request.asked.realm, &request.client.client);
+    let user = &proven.user;
+    let acr = acr::of_password(&realm.realm, client, proven.level);
     StartSession {
         sid: handle::new_sid(&realm.realm.id, &user.user.id),
         realm: realm.realm.id.clone(),
@@ -87,7 +89,7 @@ fn new_session(request: &Redemption<'_>, user: &UserRecord, scope: &str, kind: K
             limits: limits::of_client_session(&realm.realm, client, kind),
             scope: scope.to_owned(),
             redirect_uri: None,
-            notes: [(notes::ACR.to_owned(), acr::of_password(&realm.realm, client))].into_iter().collect(),
+            notes: [(notes::ACR.to_owned(), acr)].into_iter().collect(),
         }),
         code: None,
         login: None,
