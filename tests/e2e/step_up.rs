@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use keyraft_harness::{Agent, Answer, Keyraft, Person, Realm, code_now};
 use serde_json::{Value, json};
 
@@ -19,10 +19,11 @@ use crate::{
 async fn climbing(keyraft: &Keyraft, first: u32) -> Result<Realm<'_>> {
     let level = |name: &str| configured("conditional-level-of-authentication", "REQUIRED", name);
     let flows = [
-        flow("climb", true, vec![step("auth-cookie", "ALTERNATIVE"), part("forms", "ALTERNATIVE")]),
-        flow("forms", false, vec![part("first", "CONDITIONAL"), part("second", "CONDITIONAL")]),
+        flow("climb", true, vec![step("auth-cookie", "ALTERNATIVE"), part("levels", "ALTERNATIVE")]),
+        flow("levels", false, vec![part("first", "CONDITIONAL"), part("second", "CONDITIONAL")]),
         flow("first", false, vec![level("one"), step("auth-username-password-form", "REQUIRED")]),
         flow("second", false, vec![level("two"), step("auth-otp-form", "REQUIRED")]),
+        flow("plain", true, vec![step("auth-username-password-form", "REQUIRED")]),
     ];
     let configs = [
         config("one", json!({ "loa-condition-level": "1", "loa-max-age": first.to_string() })),
@@ -261,5 +262,39 @@ async fn the_password_grant_climbs_to_its_clients_minimum() -> Result<()> {
     assert_eq!(claims(shop.token(&form[..3]).await?.text("access_token")?)?["acr"], "1");
     assert_eq!(bank.token(&form[..3]).await?.refusal(), (400, "invalid_grant"));
     assert_eq!(claims(bank.token(&form).await?.text("access_token")?)?["acr"], "gold");
+    Ok(())
+}
+
+/// A client with a browser flow of its own.
+async fn bound<'a>(realm: &'a Realm<'a>, alias: &str) -> Result<Shop<'a>> {
+    let flows = realm.keyraft().read(&realm.path("/authentication/flows")).await?;
+    let own =
+        flows.as_array().into_iter().flatten().find(|flow| flow["alias"] == alias).context("the flow")?;
+    Shop::open_with(realm, alias, json!({ "authenticationFlowBindingOverrides": { "browser": own["id"] } }))
+        .await
+}
+
+#[tokio::test]
+async fn a_password_alone_changes_no_device_that_another_client_asks_for() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = climbing(&keyraft, 600).await?;
+    realm.change(json!({ "browserFlow": "plain" })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (adding, mut agent) = (shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?, Agent::new(&keyraft));
+    let page = agent.open(&adding).await?;
+    let offered = try_password(&mut agent, &page, "alice", &alice.password).await?;
+    assert!(offered.form()?.has("totp"), "a flow that nobody uses guards nothing");
+
+    bound(&realm, "climb").await?;
+
+    assert_eq!(Asker::with(&shop, &shop.sign_in(&alice).await?)?.remove_codes().await?, 403);
+    let mut form = offered.form()?;
+    form.fields.retain(|(name, _)| name != "cancel-aia");
+    assert_eq!(agent.send(&form).await?.status, 403);
+    let page = agent.open(&adding).await?;
+    assert_eq!(try_password(&mut agent, &page, "alice", &alice.password).await?.status, 403);
+    // The usual flow asks for her code, and knows no levels.
+    let usual = bound(&realm, "browser").await?;
+    assert_eq!(Asker::with(&usual, &usual.sign_in(&alice).await?)?.remove_codes().await?, 204);
     Ok(())
 }

@@ -82,6 +82,14 @@ impl Core {
         Ok(clients::always_shown(&self.store, realm).await?)
     }
 
+    /// The ids of the browser flows that clients have in place of the realm's.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn browser_flows_of_clients(&self, realm: &RealmId) -> Result<Vec<String>, Error> {
+        Ok(clients::browser_flows(&self.store, realm).await?)
+    }
+
     /// The `client_id` of each of these clients that is still there.
     ///
     /// # Errors

@@ -12,13 +12,19 @@ mod verify_email;
 use std::collections::BTreeSet;
 
 use axum::response::Response;
+use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::{
     Error, UserRecord, policies::password::PasswordPolicy, required_actions::Action, user_profile::Fault,
 };
 use keyraft_web::Fields;
 
-use crate::{auth_session::Door, journey::Journey, view::Notice};
+use crate::{
+    auth_session::Door,
+    journey::Journey,
+    second_factor,
+    view::{self, Notice},
+};
 
 /// How a form of an action was taken.
 pub(crate) enum Done {
@@ -58,13 +64,28 @@ pub(crate) async fn prepare(
             Err(response) => Ok(Prepared::Answered(response)),
         },
         Action::ConfigureTotp => {
-            journey.load_credentials().await?;
-            Ok(Prepared::Show)
+            Ok(refuse_device(journey, user).await?.map_or(Prepared::Show, Prepared::Answered))
         }
         Action::UpdatePassword | Action::UpdateProfile | Action::VerifyProfile | Action::Terms => {
             Ok(Prepared::Show)
         }
     }
+}
+
+/// The page for who asks for a further device with a password alone: with it he would pass another client's step-up.
+async fn refuse_device(journey: &mut Journey, user: &UserRecord) -> Result<Option<Box<Response>>, Error> {
+    journey.load_credentials().await?;
+    let action = Action::ConfigureTotp;
+    let is_own_wish =
+        is_cancellable(journey, action, user) && !journey.tab.owed.iter().any(|owed| owed == action.alias());
+    let has_one = journey.credentials.iter().flatten().any(|held| held.kind == "otp");
+    if !is_own_wish || !has_one || second_factor::note(&journey.tab.progress()).is_some() {
+        return Ok(None);
+    }
+    let session = journey.continued().map(|identity| &*identity.session);
+    let is_refused =
+        second_factor::is_out_of_reach(journey.core(), &journey.browser.realm, session, journey.now).await?;
+    Ok(is_refused.then(|| Box::new(view::error(journey, StatusCode::FORBIDDEN, "acrNotFulfilled"))))
 }
 
 /// The codes that `CONFIGURE_TOTP` offers, and what an app reads of them.
@@ -135,7 +156,10 @@ pub(crate) async fn submit(
         Action::UpdateProfile | Action::VerifyProfile => update_profile::submit(journey, user, form).await?,
         Action::VerifyEmail if user.user.email_verified => Done::Yes,
         Action::VerifyEmail => verify_email::submit(journey, user).await?,
-        Action::ConfigureTotp => configure_totp::submit(journey, user, form).await?,
+        Action::ConfigureTotp => match refuse_device(journey, user).await? {
+            Some(refusal) => Done::Answered(refusal),
+            None => configure_totp::submit(journey, user, form).await?,
+        },
         Action::Terms => terms::submit(journey, user, form).await?,
     };
     if matches!(done, Done::Yes) {

@@ -25,6 +25,7 @@ mod registration;
 mod required_action;
 mod reset_credentials;
 mod router;
+pub mod second_factor;
 mod view;
 
 pub use auth_session::Door;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use keyraft_cluster::session::Notes;
 use keyraft_core::user_profile::{Change, Editor};
 use keyraft_core::{
     Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, policies::password::PasswordPolicy,
@@ -14,6 +15,7 @@ use keyraft_login::flow::{
     self, Facts, Flows, Progress, Refusal, Step,
     levels::{self, Levels},
 };
+use keyraft_login::second_factor;
 use keyraft_model::{AuthenticatorConfig, Credential};
 
 use crate::{
@@ -30,6 +32,8 @@ pub(crate) struct Proven {
     pub(crate) user: Arc<UserRecord>,
     /// The level of authentication; 1 where the client asks for none, or the flow knows none.
     pub(crate) level: i64,
+    /// What the session notes of it.
+    pub(crate) notes: Notes,
 }
 
 /// Finds out who presents these credentials, by the flow of the client or the realm. The last attempt that was right is
@@ -57,7 +61,8 @@ pub(crate) async fn authenticate(
             Step::Done => {
                 let level =
                     walk.levels.asked.and_then(|_| levels::reached(flows, alias, &walk.progress, &walk));
-                return Ok(Proven { level: level.unwrap_or(1), user: walk.finish().await? });
+                let notes = second_factor::note(&walk.progress).into_iter().collect();
+                return Ok(Proven { notes, level: level.unwrap_or(1), user: walk.finish().await? });
             }
             Step::Ask(execution, authenticator) => {
                 let id = execution.id.clone();

@@ -78,7 +78,7 @@ impl<'a> PersonFacts<'a> {
 
 impl Journey {
     /// The live session that this login goes on with: of the person who signs in, as far as that is known.
-    pub(super) fn continued(&self) -> Option<&Identity> {
+    pub(crate) fn continued(&self) -> Option<&Identity> {
         let user = self.user.as_ref()?;
         self.identity.as_ref().filter(|identity| identity.session.user == user.user.id)
     }

@@ -19,7 +19,7 @@ use crate::{
     flow::levels,
     identity::{self, REMEMBER_ME},
     protocol::{Finished, Grant, Granted, Refused, Told},
-    view,
+    second_factor, view,
 };
 
 impl Journey {
@@ -121,6 +121,7 @@ impl Journey {
         }
         notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
         notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));
+        notes.extend(second_factor::note(&self.tab.progress()));
         let start = StartSession {
             sid,
             realm: realm.realm.id.clone(),
@@ -141,6 +142,7 @@ impl Journey {
         if finished.is_fresh {
             notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
             notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));
+            notes.extend(second_factor::note(&self.tab.progress()));
         }
         let attach = AttachClient {
             sid: sid.to_owned(),

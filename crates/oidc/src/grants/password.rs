@@ -83,7 +83,7 @@ fn new_session(request: &Redemption<'_>, proven: &Proven, scope: &str, kind: Kin
         limits: new_limits(realm, kind, false),
         remember_me: false,
         ip_address: request.asked.ip(),
-        notes: Notes::new(),
+        notes: proven.notes.clone(),
         client: Some(NewClientSession {
             client: client.id.clone(),
             limits: limits::of_client_session(&realm.realm, client, kind),

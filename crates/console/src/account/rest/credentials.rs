@@ -7,6 +7,7 @@ use keyraft_login::flow::{
     Flows,
     levels::{self, Levels},
 };
+use keyraft_login::second_factor;
 use keyraft_model::{Credential, CredentialId};
 use serde_json::{Map, Value, json};
 
@@ -143,11 +144,15 @@ pub(super) async fn remove(call: &Call, id: &str) -> Result<Reply, Refusal> {
     Ok(Reply::Nothing)
 }
 
-/// Judged by the realm's flow and the client's own. The session says what was reached: a mapper can write any `acr`.
+/// Judged by the flows of the realm and of its clients. The session says what was reached: a mapper can write any `acr`.
 async fn is_level_enough(call: &Call, kind: &str) -> Result<bool, Error> {
     let realm = &call.bearer.realm;
-    let reached = call.bearer.session.as_deref().map(levels::reached_in).unwrap_or_default();
-    let levels = Levels { asked: None, reached, now_secs: call.core.sessions.view().await?.now().secs() };
+    let (session, now) = (call.bearer.session.as_deref(), call.core.sessions.view().await?.now());
+    if kind == "otp" && second_factor::is_out_of_reach(&call.core, realm, session, now).await? {
+        return Ok(false);
+    }
+    let reached = session.map(levels::reached_in).unwrap_or_default();
+    let levels = Levels { asked: None, reached, now_secs: now.secs() };
     let flows = Flows::new(&realm.flows, &realm.configs);
     let own = call.bearer.client.client.authentication_flow_binding_overrides.get("browser");
     let own = own.and_then(|id| flows.find(&id.as_str().into()));

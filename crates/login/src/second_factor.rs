@@ -1,0 +1,49 @@
+//! A device that one client's flow asks for is not changed by way of another client that asks for a password alone.
+
+use keyraft_cluster::session::UserSession;
+use keyraft_core::{Core, Error, RealmView};
+use keyraft_model::{Flow, UnixMs};
+
+use crate::flow::{
+    Flows, Progress,
+    levels::{self, Levels},
+};
+
+/// The note of a session in which a one-time code was given: a flow without levels leaves no other trace of that.
+const NOTE: &str = "otp-given";
+
+/// What a session notes of a login that came so far.
+pub fn note(progress: &Progress) -> Option<(String, String)> {
+    progress.proven.values().any(|kind| kind == "otp").then(|| (NOTE.to_owned(), "true".to_owned()))
+}
+
+/// Whether a flow in use takes codes for a level, and the session has neither that level nor given a code.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn is_out_of_reach(
+    core: &Core,
+    realm: &RealmView,
+    session: Option<&UserSession>,
+    now: UnixMs,
+) -> Result<bool, Error> {
+    if session.and_then(|session| session.notes.get(NOTE)).is_some() {
+        return Ok(false);
+    }
+    let reached = session.map(levels::reached_in).unwrap_or_default();
+    let levels = Levels { asked: None, reached, now_secs: now.secs() };
+    let flows = Flows::new(&realm.flows, &realm.configs);
+    let time_to_act = realm.realm.access_code_lifespan_user_action;
+    let higher: Vec<&Flow> = realm
+        .flows
+        .iter()
+        .filter(|flow| !levels::may_remove(flows, flow, "otp", &levels, time_to_act))
+        .collect();
+    if higher.is_empty() {
+        return Ok(false);
+    }
+    let bound = core.browser_flows_of_clients(&realm.realm.id).await?;
+    Ok(higher
+        .iter()
+        .any(|flow| flow.alias == realm.realm.browser_flow || bound.iter().any(|id| id == flow.id.as_str())))
+}
