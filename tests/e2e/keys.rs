@@ -7,8 +7,12 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use http::Method;
 use keyraft_harness::{Child, Keyraft, Realm};
 use serde_json::{Value, json};
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
+    net::TcpListener,
+};
 
-use crate::{keyraft, shop::Shop};
+use crate::{forge::Forge, keyraft, shop::Shop};
 
 const KEYS: &str = "org.keycloak.keys.KeyProvider";
 
@@ -134,5 +138,37 @@ async fn a_key_that_was_replaced_by_its_age_still_verifies_what_it_signed() -> R
         assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 200);
     }
     std::fs::remove_dir_all(folder)?;
+    Ok(())
+}
+
+/// Answers one request with each of these keys.
+async fn publish(listener: TcpListener, keys: [Value; 2]) -> Result<()> {
+    for key in keys {
+        let mut lines = BufReader::new(listener.accept().await?.0).lines();
+        while lines.next_line().await?.is_some_and(|line| !line.is_empty()) {}
+        let answer = format!("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{}", json!({ "keys": [key] }));
+        lines.get_mut().write_all(answer.as_bytes()).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_key_that_a_client_withdrew_is_gone_when_the_cache_is_cleared() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("withdrawn", json!({})).await?;
+    let (listener, stolen) = (TcpListener::bind("127.0.0.1:0").await?, Forge::new()?);
+    let attributes =
+        json!({ "use.jwks.url": "true", "jwks.url": format!("http://{}/", listener.local_addr()?) });
+    let shop = Shop::open_with(&realm, "shop", json!({ "attributes": attributes })).await?;
+    tokio::spawn(publish(listener, [stolen.jwk("old"), Forge::new()?.jwk("new")]));
+    let object = stolen.rs256(r#"{"alg":"RS256","kid":"old"}"#, r#"{"client_id":"shop"}"#)?;
+    let signed = shop.authorize(&[("request", &object)])?;
+    for _ in 0..2 {
+        assert_eq!(keyraft.http().get(&signed).send().await?.status(), 200);
+    }
+
+    keyraft.admin(Method::POST, &realm.path("/clear-keys-cache"), None).await?;
+
+    assert_eq!(keyraft.http().get(&signed).send().await?.status(), 400);
     Ok(())
 }

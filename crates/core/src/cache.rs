@@ -98,6 +98,11 @@ impl Caches {
         self.ledger.as_ref()
     }
 
+    /// A number that is another one, on every node, once all of a realm is to be read anew.
+    pub fn generation(&self, realm: &RealmId) -> u64 {
+        self.ledger.of(Kind::Whole, realm, realm.as_str()).map_or(0, |changed| changed.seq)
+    }
+
     fn is_admitted(&self, reading: Reading) -> bool {
         self.commits.load(Ordering::SeqCst) == reading.commits
     }

@@ -6,10 +6,10 @@
 
 use std::time::{Duration, Instant};
 
-use keyraft_core::outbound::Outbound;
+use keyraft_core::Core;
 use keyraft_crypto::jose;
 use keyraft_crypto::keys::{Algorithm, VerifyingKey};
-use keyraft_model::Client;
+use keyraft_model::{Client, RealmId};
 use quick_cache::sync::Cache;
 
 use crate::Oidc;
@@ -24,9 +24,14 @@ const MAX_CLIENTS: usize = 1_000;
 
 /// The public keys of a client: its JWK Set, by address or by value, or its certificate. Nothing where there are none
 /// that can be read. `kid` names the one that is needed.
-pub(crate) async fn published(oidc: &Oidc, client: &Client, kid: Option<&str>) -> Option<Vec<VerifyingKey>> {
+pub(crate) async fn published(
+    oidc: &Oidc,
+    realm: &RealmId,
+    client: &Client,
+    kid: Option<&str>,
+) -> Option<Vec<VerifyingKey>> {
     if client.is_attribute("use.jwks.url") {
-        return oidc.client_keys.fetch(&oidc.core.outbound, client.attribute("jwks.url")?, kid).await;
+        return oidc.client_keys.fetch(&oidc.core, realm, client.attribute("jwks.url")?, kid).await;
     }
     if client.is_attribute("use.jwks.string") {
         return jose::parse_jwks(client.attribute("jwks.string")?).ok();
@@ -49,9 +54,12 @@ pub(crate) fn by_secret(client: &Client) -> Vec<VerifyingKey> {
     keys.collect()
 }
 
+/// The generation of a realm's caches, and an address: who clears them wants a stolen key gone at once.
+type Place = (u64, String);
+
 /// Fetched JWK Sets by address.
 #[derive(Debug)]
-pub(crate) struct ClientKeys(Cache<String, (Instant, Option<Vec<VerifyingKey>>)>);
+pub(crate) struct ClientKeys(Cache<Place, (Instant, Option<Vec<VerifyingKey>>)>);
 
 impl Default for ClientKeys {
     fn default() -> Self {
@@ -63,23 +71,25 @@ impl ClientKeys {
     /// The keys at an address; nothing when there is no readable set there.
     pub(crate) async fn fetch(
         &self,
-        outbound: &Outbound,
+        core: &Core,
+        realm: &RealmId,
         url: &str,
         kid: Option<&str>,
     ) -> Option<Vec<VerifyingKey>> {
-        if let Some((at, keys)) = self.0.get(url)
+        let place = (core.caches.generation(realm), url.to_owned());
+        if let Some((at, keys)) = self.0.get(&place)
             && at.elapsed() < lifespan(keys.as_deref().unwrap_or_default(), kid)
         {
             return keys;
         }
-        let keys = match outbound.get(url).await {
+        let keys = match core.outbound.get(url).await {
             Ok(body) => String::from_utf8(body).ok().and_then(|text| jose::parse_jwks(&text).ok()),
             Err(error) => {
                 tracing::warn!(%error, "a client's keys were not fetched");
                 None
             }
         };
-        self.0.insert(url.to_owned(), (Instant::now(), keys.clone()));
+        self.0.insert(place, (Instant::now(), keys.clone()));
         keys
     }
 }

@@ -149,7 +149,7 @@ async fn keep(oidc: &Oidc, asked: &Asked, client: &ClientView, params: &Params) 
     if params.get("request_uri").is_some() {
         return Err(PushError::Nested);
     }
-    let unpacked = request_object::unpack_pushed(oidc, &client.client, params).await;
+    let unpacked = request_object::unpack_pushed(oidc, asked, &client.client, params).await;
     let unpacked = unpacked.map_err(AuthorizeError::RequestObject)?;
     let mut wishes = wishes(unpacked.as_ref().unwrap_or(params), client);
     if let Some(key) = dpop::proof(oidc, asked, &Method::POST, "ext/par/request", None).await? {

@@ -95,14 +95,14 @@ pub(crate) async fn unpack(
         (Some(_), Some(_)) => return Err(RequestObjectError::Both),
         (Some(object), None) => {
             check_due(client, Sent::Object)?;
-            read(oidc, client, object).await?
+            read(oidc, asked, client, object).await?
         }
         (None, Some(address)) => {
             check_due(client, Sent::Address)?;
             check_address(asked, client, address)?;
             let body = oidc.core.outbound.get(address).await?;
             let object = String::from_utf8(body).map_err(|_| RequestObjectError::Signature)?;
-            read(oidc, client, &object).await?
+            read(oidc, asked, client, &object).await?
         }
     };
     merge(client, params, &claims).map(Some)
@@ -115,6 +115,7 @@ pub(crate) async fn unpack(
 /// See [`RequestObjectError`].
 pub(crate) async fn unpack_pushed(
     oidc: &Oidc,
+    asked: &Asked,
     client: &Client,
     params: &Params,
 ) -> Result<Option<Params>, RequestObjectError> {
@@ -123,7 +124,7 @@ pub(crate) async fn unpack_pushed(
         let sent = if due(client) == BY_ADDRESS { Sent::Address } else { Sent::Plain };
         return check_due(client, sent).map(|()| None);
     };
-    let claims = read(oidc, client, object).await?;
+    let claims = read(oidc, asked, client, object).await?;
     merge(client, &Params::default(), &claims).map(|unpacked| Some(unpacked.params))
 }
 
@@ -171,7 +172,12 @@ fn check_address(asked: &Asked, client: &Client, address: &str) -> Result<(), Re
 
 /// The object's claims. Unsigned ones are read where the client's settings do not ask for a signature: they say no more
 /// than parameters do.
-async fn read(oidc: &Oidc, client: &Client, object: &str) -> Result<Map<String, Value>, RequestObjectError> {
+async fn read(
+    oidc: &Oidc,
+    asked: &Asked,
+    client: &Client,
+    object: &str,
+) -> Result<Map<String, Value>, RequestObjectError> {
     let unverified = jose::decode_unverified(object).map_err(|_| RequestObjectError::Signature)?;
     let named = unverified.header.alg();
     let due = client.attribute("request.object.signature.alg").filter(|due| !due.is_empty());
@@ -186,7 +192,9 @@ async fn read(oidc: &Oidc, client: &Client, object: &str) -> Result<Map<String, 
     let keys = if SYMMETRIC.contains(&algorithm) {
         client_keys::by_secret(client)
     } else {
-        client_keys::published(oidc, client, unverified.header.kid()).await.unwrap_or_default()
+        client_keys::published(oidc, &asked.realm.realm.id, client, unverified.header.kid())
+            .await
+            .unwrap_or_default()
     };
     let verified = jose::verify(&keys, &[algorithm], object).map_err(|_| RequestObjectError::Signature)?;
     Ok(verified.claims)

@@ -114,9 +114,10 @@ pub(super) async fn authenticate(
     }
     let claims = match client.client.client_authenticator_type.as_str() {
         "client-jwt" if client.client.is_confidential() => {
-            let keys = client_keys::published(oidc, &client.client, unverified.header.kid())
-                .await
-                .ok_or(AssertionError::NoKey)?;
+            let keys =
+                client_keys::published(oidc, &asked.realm.realm.id, &client.client, unverified.header.kid())
+                    .await
+                    .ok_or(AssertionError::NoKey)?;
             verify(&keys, &allowed(&client.client, &ASYMMETRIC), assertion)?
         }
         "client-secret-jwt" if client.client.is_confidential() => {
