@@ -145,3 +145,17 @@ async fn an_offline_token_is_revoked_for_its_client_and_signs_out_of_all() -> Re
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_token_whose_successor_was_used_is_stale() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("stale", json!({ "revokeRefreshToken": true })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let first = shop.sign_in(&alice).await?;
+    let second = shop.refresh(first.text("refresh_token")?).await?;
+    let third = shop.refresh(second.text("refresh_token")?).await?;
+
+    assert_eq!(shop.refresh(first.text("refresh_token")?).await?.text("error_description")?, "Stale token");
+    assert_eq!(shop.refresh(third.text("refresh_token")?).await?.refusal(), (400, "invalid_grant"));
+    Ok(())
+}

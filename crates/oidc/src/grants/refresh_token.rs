@@ -126,14 +126,15 @@ async fn rotate(
 ) -> Result<(UserSession, Option<Rotated>, UnixMs), GrantError> {
     let (realm, client) = (&request.asked.realm.realm, &request.client.client);
     let presented = token.text("jti").ok_or(GrantError::RefreshTokenInvalid)?;
+    // A token from before the realm revoked them starts the chain of its own id: were it a fresh one each
+    // time, the token could be used for ever.
+    let chain = token.text("reuse_id").unwrap_or(presented);
     let jti = random::uuid();
     let command = RotateRefresh {
         sid: session.sid.clone(),
         kind: session.kind,
         client: client.id.clone(),
-        // A token from before the realm revoked them starts the chain of its own id: were it a fresh one each
-        // time, the token could be used for ever.
-        reuse_id: Some(token.text("reuse_id").unwrap_or(presented).to_owned()),
+        reuse_id: Some(chain.to_owned()),
         presented: presented.to_owned(),
         next: jti.clone(),
         new_reuse_id: random::uuid(),
@@ -142,7 +143,11 @@ async fn rotate(
     };
     match request.oidc.core.sessions.rotate(command).await? {
         Rotation::Rotated { session, reuse_id, now } => Ok((session, Some(Rotated { jti, reuse_id }), now)),
-        Rotation::Reused { .. } => Err(GrantError::RefreshTokenReused),
+        Rotation::Reused { session } => {
+            let last = session.clients.get(&client.id).and_then(|held| held.chains.get(chain));
+            let is_overtaken = last.is_some_and(|last| last.jti != presented);
+            Err(if is_overtaken { GrantError::RefreshTokenStale } else { GrantError::RefreshTokenReused })
+        }
         Rotation::NoSession => Err(GrantError::NoSession),
         Rotation::NoClient => Err(GrantError::NoClientSession),
     }
