@@ -66,3 +66,37 @@ async fn audience_and_origins_need_no_switch() -> Result<()> {
     assert_eq!((&said["aud"], &said["allowed-origins"]), (&json!("account"), &json!(["http://shop.test"])));
     Ok(())
 }
+
+fn fixed(claim: &str, value: &str, kind: &str) -> Value {
+    let config = json!({
+        "claim.name": claim, "claim.value": value, "jsonType.label": kind,
+        "access.token.claim": "true", "userinfo.token.claim": "true",
+    });
+    json!({ "name": claim, "protocol": "openid-connect", "protocolMapper": "oidc-hardcoded-claim-mapper", "config": config })
+}
+
+#[tokio::test]
+async fn mappers_write_claims_that_the_protocol_knows_too() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("known", json!({})).await?;
+    let property = json!({ "claim.name": "who", "user.attribute": "Username", "access.token.claim": "true" });
+    let mappers = [
+        fixed("realm_access", r#"{"roles":["guest"]}"#, "JSON"),
+        fixed("auth_time", "12", "String"),
+        fixed("aud", "till", "String"),
+        fixed("username", "a customer", "String"),
+        mapper("usermodel-property", &property),
+    ];
+    let client = json!({ "protocolMappers": mappers, "defaultClientScopes": ["roles"] });
+    let shop = Shop::open_with(&realm, "shop", client).await?;
+
+    let tokens = shop.sign_in(&realm.person("alice").await?).await?;
+    let access = tokens.text("access_token")?;
+
+    let said = claims(access)?;
+    assert!(holds(&said["realm_access"]["roles"], &["guest", "offline_access"]), "{said}");
+    assert_eq!((&said["auth_time"], &said["who"]), (&json!(12), &json!("alice")));
+    assert_eq!(shop.userinfo(access).await?.body["aud"], json!(["till"]));
+    assert_eq!(shop.post("token/introspect", &[("token", access)]).await?.text("username")?, "a customer");
+    Ok(())
+}

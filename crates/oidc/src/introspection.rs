@@ -272,9 +272,10 @@ impl Question<'_> {
 
     fn add_tail<'s>(&'s self, claims: &mut Claims<'s>, jwt: Option<String>) {
         let text = |text: &'s str| Claim::Text(text.into());
+        let mapped = claims.other.get("username").cloned();
         claims.tail = vec![
             ("client_id", text(&self.live.client.client.client_id)),
-            ("username", text(&self.live.user.user.username)),
+            ("username", mapped.unwrap_or_else(|| text(&self.live.user.user.username))),
             ("token_type", text(self.token.text("typ").unwrap_or_default())),
             ("active", Claim::Bool(true)),
         ];

@@ -19,6 +19,8 @@ pub(super) enum Reserved {
     Aud,
     Acr,
     AuthTime,
+    /// All of `realm_access` or `resource_access`.
+    Roles(&'static str),
     /// The server's alone: no mapper may say when a token ends, who made it, or whose session it is of.
     Untouchable,
 }
@@ -104,10 +106,12 @@ impl Reserved {
             "auth_time" => Self::AuthTime,
             // Where role mappers write; a role mapper decides itself.
             "realm_access" | "resource_access" if path.len() > 1 => return None,
+            "realm_access" => Self::Roles("realm_access"),
+            "resource_access" => Self::Roles("resource_access"),
             // Among them claims that bind a token to a key, a session or another token.
             "jti" | "typ" | "iat" | "exp" | "iss" | "scope" | "nonce" | "session_state" | "at_hash"
-            | "c_hash" | "s_hash" | "realm_access" | "resource_access" | "allowed-origins" | "cnf"
-            | "events" | "aud_x" | "prov" | "reuse_id" | "sid" => Self::Untouchable,
+            | "c_hash" | "s_hash" | "allowed-origins" | "cnf" | "events" | "aud_x" | "prov" | "reuse_id"
+            | "sid" => Self::Untouchable,
             _ => return None,
         };
         // A claim of the protocol has no members.
@@ -121,6 +125,10 @@ impl Reserved {
             (Self::Azp, Claim::Text(text)) => claims.azp = Some(text),
             (Self::Acr, Claim::Text(text)) => claims.acr = Some(text),
             (Self::AuthTime, Claim::Number(secs)) => claims.auth_time = Some(secs),
+            (Self::AuthTime, Claim::Text(text)) => claims.auth_time = text.parse().ok().or(claims.auth_time),
+            (Self::Roles(name), Claim::Json(roles)) if roles.is_object() => {
+                claims.other.put(name, Claim::Json(roles));
+            }
             (Self::Aud, Claim::Text(text)) => claims.aud = vec![text],
             (Self::Aud, Claim::List(list)) => {
                 claims.aud = list

@@ -23,7 +23,10 @@ pub(super) enum Property {
 
 impl Property {
     pub(super) fn parse(name: &str) -> Option<Self> {
-        Some(match name {
+        // Keycloak makes the name of a getter of it, so the case of the first letter does not count.
+        let (first, rest) = name.split_at_checked(1)?;
+        let name = first.to_ascii_lowercase() + rest;
+        Some(match name.as_str() {
             "id" => Self::Id,
             "username" => Self::Username,
             "email" => Self::Email,

@@ -161,6 +161,9 @@ impl<'a> TokenBuilder<'a> {
         let sub = claims.sub.unwrap_or_else(|| self.context.user.user.id.as_str().into());
         let mut object = Object::default();
         object.put("sub", Claim::Text(sub));
+        if !claims.aud.is_empty() {
+            object.put("aud", Claim::List(claims.aud.into_iter().map(Claim::Text).collect()));
+        }
         object.append(claims.other);
         object
     }
