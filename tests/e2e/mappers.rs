@@ -100,3 +100,17 @@ async fn mappers_write_claims_that_the_protocol_knows_too() -> Result<()> {
     assert_eq!(shop.post("token/introspect", &[("token", access)]).await?.text("username")?, "a customer");
     Ok(())
 }
+
+#[tokio::test]
+async fn a_large_mapper_runs_or_is_refused() -> Result<()> {
+    let large = |size| fixed("large", &json!(["x".repeat(size)]).to_string(), "JSON");
+    assert!(token(&[large(20_000)]).await?["large"].is_array());
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("large", json!({})).await?;
+
+    for mapper in [large(300_000), fixed(&["a"; 33].join("."), "deep", "String")] {
+        let made = realm.client("shop", json!({ "protocolMappers": [mapper] })).await;
+        assert!(made.is_err_and(|refusal| refusal.to_string().contains("has more than")));
+    }
+    Ok(())
+}

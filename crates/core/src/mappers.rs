@@ -3,6 +3,7 @@
 //! A mapper that puts a fixed role into tokens gives that role to everybody who signs in: it may name only
 //! roles that its maker may give.
 
+pub mod bounds;
 pub mod pairwise;
 
 use keyraft_model::{ProtocolMapper, Rest, RoleId};
@@ -257,16 +258,19 @@ impl Core {
         }
     }
 
-    /// Refuses a mapper that puts a role into tokens which its maker may not give.
+    /// Refuses a mapper that puts a role into tokens which its maker may not give, or is too large to run.
     ///
     /// # Errors
-    /// [`Error::Denied`].
+    /// [`Error::Denied`], [`Error::Invalid`].
     pub async fn may_map(
         &self,
         realm: &RealmView,
         mapper: &ProtocolMapper,
         by: &Authority,
     ) -> Result<(), Error> {
+        if let Some(excess) = bounds::excess(mapper) {
+            return Err(invalid("config", format!("Protocol mapper {:?}: {excess}", mapper.name)));
+        }
         for name in roles_named(mapper) {
             if let Some(role) = self.role_by_spelling(realm, name).await?
                 && !by.may_give(realm, &role)

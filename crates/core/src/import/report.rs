@@ -341,6 +341,9 @@ fn ignored(image: &RealmImage) -> Vec<String> {
 fn mappers_of(place: &str, all: &[keyraft_model::ProtocolMapper], ignored: &mut Vec<String>) {
     for mapper in all {
         let (kind, name) = (mapper.protocol_mapper.as_str(), &mapper.name);
+        if let Some(excess) = mappers::bounds::excess(mapper) {
+            ignored.push(format!("{place}: the mapper {name:?} does not run: {excess}"));
+        }
         if !mappers::TYPES.contains(&kind) {
             ignored.push(format!(
                 "{place}: the mapper type {kind:?} of {name:?} is not built; tokens lack its claims"

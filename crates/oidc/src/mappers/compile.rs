@@ -1,20 +1,16 @@
 //! Reads a mapper's configuration, as Keycloak names its members.
 
-use keyraft_core::mappers::pairwise;
+use keyraft_core::mappers::{
+    bounds::{self, MAX_DEPTH},
+    pairwise,
+};
 use keyraft_model::ProtocolMapper;
 
 use crate::notes;
 
-use super::claim_path::CLIENT_ID;
 use super::user::{AddressNames, Property};
 use super::{ClaimPath, JsonType, Mapper, Places, Source};
 
-/// Objects within objects of one claim. Writing them takes stack, and no reader of tokens takes many more.
-const MAX_DEPTH: usize = 32;
-/// Characters of a text that is copied for each role or client: room for the longest `client.role`.
-const MAX_REPEATED: usize = 512;
-/// How often such a text may have a client's name filled in.
-const MAX_FILLED: usize = 4;
 /// Adds to what is said of organizations.
 const PRIORITY_ORGANIZATION_GROUPS: u8 = 10;
 /// Renames roles.
@@ -31,10 +27,10 @@ const PRIORITY_PAIRWISE: u8 = 50;
 impl Mapper {
     /// Reads a mapper; nothing for one of another protocol, of an unknown kind, without what it needs, or beyond bounds.
     pub fn compile(mapper: &ProtocolMapper) -> Option<Self> {
-        if mapper.protocol != "openid-connect" {
+        if mapper.protocol != "openid-connect" || bounds::excess(mapper).is_some() {
             return None;
         }
-        let source = source(mapper).filter(|source| is_bounded(mapper, source))?;
+        let source = source(mapper)?;
         let claim = ClaimPath::parse(mapper.config("claim.name").unwrap_or_default());
         let needs_claim = matches!(
             source,
@@ -140,19 +136,6 @@ fn source(mapper: &ProtocolMapper) -> Option<Source> {
     })
 }
 
-/// Prefixes, claim names and roles multiply in a token: a megabyte of them would take the memory of all realms.
-fn is_bounded(mapper: &ProtocolMapper, source: &Source) -> bool {
-    let fits =
-        |text: &str| text.chars().count() <= MAX_REPEATED && text.matches(CLIENT_ID).count() <= MAX_FILLED;
-    match source {
-        Source::RealmRoles { prefix } => fits(prefix),
-        Source::ClientRoles { prefix, .. } => fits(prefix) && mapper.config("claim.name").is_none_or(fits),
-        Source::HardcodedRole { .. } => mapper.config("role").is_none_or(fits),
-        Source::RoleName { .. } => mapper.config("new.role.name").is_none_or(fits),
-        _ => true,
-    }
-}
-
 /// `client.role`, or a realm role without a dot before it.
 fn role(text: &str) -> (Option<String>, String) {
     match text.rsplit_once('.') {
@@ -214,7 +197,9 @@ fn places(mapper: &ProtocolMapper, source: &Source) -> Places {
 
 #[cfg(test)]
 mod tests {
+    use super::bounds::{MAX_FILLED, MAX_REPEATED};
     use super::*;
+    use crate::mappers::claim_path::CLIENT_ID;
 
     #[test]
     fn texts_that_multiply_in_a_token_are_bounded() {

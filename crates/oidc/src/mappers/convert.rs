@@ -1,5 +1,6 @@
 //! The JSON type that a mapper gives its value (`jsonType.label`).
 
+use keyraft_core::mappers::bounds::MAX_JSON;
 use keyraft_wire::oidc::claims::{Claim, Text};
 use serde_json::Value;
 
@@ -13,9 +14,6 @@ pub(super) enum JsonType {
     Boolean,
     Json,
 }
-
-/// Deeper or longer JSON is not taken into a token.
-const MAX_JSON: usize = 16 * 1024;
 
 impl JsonType {
     pub(super) fn parse(label: Option<&str>) -> Self {
@@ -49,7 +47,10 @@ impl JsonType {
             Self::Long => text.parse().ok().map(Claim::Number),
             Self::Int => text.parse::<i32>().ok().map(|number| Claim::Number(number.into())),
             Self::Boolean => Some(Claim::Bool(text.eq_ignore_ascii_case("true"))),
-            Self::Json if text.len() > MAX_JSON => None,
+            Self::Json if text.len() > MAX_JSON => {
+                tracing::warn!(bytes = text.len(), "a value is too long for JSON in a token, and left out");
+                None
+            }
             Self::Json => serde_json::from_str(text).ok().map(Claim::Json),
         }
     }
