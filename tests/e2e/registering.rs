@@ -192,3 +192,21 @@ async fn the_origins_of_trusted_redirect_uris_are_trusted() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn subjects_are_public_again_unless_a_new_description_says_otherwise() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("registering", json!({})).await?;
+    let token = initial(&keyraft, &realm, 2).await?;
+
+    for subjects in [Some("public"), None] {
+        let wishes = json!({ "redirect_uris": [REDIRECT], "subject_type": "pairwise" });
+        let made = ask(&realm, (Method::POST, "openid-connect"), &token, &wishes).await?;
+        let (id, own) = (made.text("client_id")?, made.text("registration_access_token")?);
+        let wishes = json!({ "client_id": id, "redirect_uris": [REDIRECT], "subject_type": subjects });
+        let changed = ask(&realm, (Method::PUT, &format!("openid-connect/{id}")), own, &wishes).await?;
+
+        assert_eq!(changed.text("subject_type")?, "public");
+    }
+    Ok(())
+}

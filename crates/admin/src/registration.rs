@@ -182,7 +182,7 @@ impl Desk {
             Words::Keycloak => Given { client: read, subject_type: None, sector: None, is_named: false },
             Words::OpenIdConnect => {
                 described::check(&read)?;
-                let subject_type = body::text(&read, "subject_type").map(str::to_owned);
+                let subject_type = Some(body::text(&read, "subject_type").unwrap_or("public").to_owned());
                 let Value::Object(mut client) = client_descriptions::client(&read) else {
                     return Err(Error::confused());
                 };
@@ -360,6 +360,7 @@ impl Desk {
 /// A client about to be, or to be changed, as `ClientRepresentation`.
 struct Given {
     client: Rest,
+    /// None in Keycloak's words, which name the mappers themselves.
     subject_type: Option<String>,
     /// Where the redirect URIs of a client stand whose subjects are those of a whole sector.
     sector: Option<String>,
@@ -368,15 +369,18 @@ struct Given {
 }
 
 impl Given {
-    /// Leaves out what is the server's to set, and gives a client whose subjects are its own the mapper for that.
+    /// Leaves out what is the server's to set, and gives or takes the mapper for subjects of its own.
     /// `mappers` are those that it has.
     fn prepare(&mut self, mappers: &[ProtocolMapper]) {
         for name in ["id", "registrationAccessToken", "access", "defaultRoles"] {
             self.client.shift_remove(name);
         }
-        if self.subject_type.as_deref() == Some("pairwise")
-            && let Some(mappers) = described::pairwise_mappers(mappers, self.sector.as_deref())
-        {
+        let changed = match self.subject_type.as_deref() {
+            Some("pairwise") => described::pairwise_mappers(mappers, self.sector.as_deref()),
+            Some(_) => described::public_mappers(mappers),
+            None => None,
+        };
+        if let Some(mappers) = changed {
             self.client.insert("protocolMappers".to_owned(), json!(mappers));
         }
     }

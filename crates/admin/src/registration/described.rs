@@ -128,6 +128,13 @@ pub(super) fn pairwise_mappers(
     (mappers != current).then_some(mappers)
 }
 
+/// The mappers of a client whose subjects are public; nothing where they are so already.
+pub(super) fn public_mappers(current: &[ProtocolMapper]) -> Option<Vec<ProtocolMapper>> {
+    let mut mappers = current.to_vec();
+    mappers.retain(|mapper| mapper.protocol_mapper != pairwise::KIND);
+    (mappers != current).then_some(mappers)
+}
+
 /// Members that switch something on or off.
 const SWITCHES: [(&str, &str); 3] = [
     ("tls_client_certificate_bound_access_tokens", "tls.client.certificate.bound.access.tokens"),
