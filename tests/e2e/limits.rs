@@ -335,11 +335,29 @@ async fn many_fields_of_many_values_cost_no_fault() -> Result<()> {
 async fn a_request_that_no_form_can_carry_is_refused_before_anybody_types() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("large", json!({})).await?;
-    let (shop, long) = (Shop::open(&realm, "shop").await?, "x".repeat(2_500));
+    let (shop, long) = (Shop::open(&realm, "shop").await?, "x".repeat(4_000));
+    let claims = json!({ "id_token": { "acr": { "value": long[..3_900] } } }).to_string();
+    let asked = [("state", &*long), ("nonce", &long), ("acr_values", &long), ("claims", &claims)];
 
-    let page = Agent::new(&keyraft).open(&shop.authorize(&[("state", &long), ("nonce", &long)])?).await?;
+    let page = Agent::new(&keyraft).open(&shop.authorize(&asked)?).await?;
 
     assert_eq!(page.status, 400);
     assert!(page.body.contains("shorten its state and nonce"), "{}", page.body);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_longest_state_and_nonce_come_back_together() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("large", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let long = "x".repeat(4_000);
+    let asked = shop.authorize(&[("state", &long), ("nonce", &long), ("acr_values", &long)])?;
+
+    let back = Agent::new(&keyraft).sign_in(&asked, &alice).await?;
+    let tokens = shop.redeem(&parameter(&back, "code")?).await?;
+
+    assert_eq!(parameter(&back, "state")?, long);
+    assert_eq!(crate::shop::claims(tokens.text("id_token")?)?["nonce"], long);
     Ok(())
 }

@@ -17,7 +17,9 @@ use serde::{Deserialize, Serialize};
 use crate::{flow::Progress, protocol::LoginRequest};
 
 /// A request larger than this does not fit into the URLs of forms.
-pub const MAX_CLIENT_DATA: usize = 6 * 1024;
+///
+/// Room for three parameters of the greatest length; address and `Referer` together still fit a request's head.
+pub const MAX_CLIENT_DATA: usize = 20 * 1024;
 
 /// Bytes that layout and seal add to a part, at most.
 const SEAL: usize = 64;
