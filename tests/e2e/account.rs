@@ -338,3 +338,14 @@ async fn what_a_person_changes_of_his_account_is_recorded() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_fresh_master_has_keycloaks_name_for_programs_alone() -> Result<()> {
+    let keyraft = keyraft().await?;
+
+    let page = Agent::new(&keyraft).open(&format!("{}/realms/master/account/", keyraft.url())).await?;
+
+    assert!(page.body.contains("Keyraft") && !page.body.contains("Keycloak"), "{}", page.body);
+    assert_eq!(keyraft.read("/admin/realms/master").await?["displayName"], "Keycloak");
+    Ok(())
+}

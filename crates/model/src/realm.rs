@@ -161,6 +161,10 @@ impl Realm {
 
     /// What people call the realm: its display name, else its name.
     pub fn title(&self) -> &str {
+        // Programs expect that name of a fresh `master`; people are not to be told that this is another product.
+        if self.realm == "master" && self.display_name.as_deref() == Some("Keycloak") {
+            return "Keyraft";
+        }
         self.display_name.as_deref().filter(|name| !name.trim().is_empty()).unwrap_or(&self.realm)
     }
 }
