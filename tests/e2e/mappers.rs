@@ -114,3 +114,19 @@ async fn a_large_mapper_runs_or_is_refused() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn what_a_clients_own_roles_include_is_in_its_scope() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("included", json!({})).await?;
+    let shop = Shop::open_with(&realm, "shop", json!({ "fullScopeAllowed": false })).await?;
+    let clerk =
+        json!({ "name": "clerk", "composite": true, "composites": { "realm": ["uma_authorization"] } });
+    realm.create(&format!("/clients/{}/roles", shop.uuid), clerk).await?;
+
+    let listed =
+        keyraft.read(&realm.path(&format!("/clients/{}/scope-mappings/realm/composite", shop.uuid))).await?;
+
+    assert_eq!(listed[0]["name"], "uma_authorization", "{listed}");
+    Ok(())
+}

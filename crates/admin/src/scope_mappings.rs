@@ -91,7 +91,13 @@ pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
     let roles: Vec<&Role> = if mapped.full || mapped.is_of(container.as_ref()) {
         cx.realm.roles.of(container.as_ref()).collect()
     } else {
-        in_container(cx.realm.roles.effective(&mapped.roles).into_iter(), container.as_ref()).collect()
+        // A client's own roles bring along what they include.
+        let own = match &mapped.owner {
+            Owner::Client(client) => Some(cx.realm.roles.of(Some(client))),
+            Owner::Scope(_) => None,
+        };
+        let given = mapped.roles.iter().chain(own.into_iter().flatten().map(|role| &role.id));
+        in_container(cx.realm.roles.effective(given).into_iter(), container.as_ref()).collect()
     };
     Ok(Reply::Json(representation::roles(&cx.realm, roles, brief)))
 }
