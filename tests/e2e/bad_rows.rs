@@ -1,6 +1,9 @@
 //! One row that cannot be read, written or deleted holds up no other.
 
-use anyhow::Result;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use futures::future::try_join_all;
 use http::Method;
 use keyraft_harness::{Database, Keyraft, skip};
 use serde_json::json;
@@ -32,5 +35,45 @@ async fn a_persons_applications_are_listed_without_reading_the_others() -> Resul
     let (status, listed) = asker.ask(Method::GET, "/applications", None).await?;
 
     assert_eq!((status, listed.as_array().map(Vec::len)), (200, Some(2)), "{listed}");
+    Ok(())
+}
+
+async fn until(database: &Database, query: &str, rows: &[&str]) -> Result<()> {
+    let begun = Instant::now();
+    loop {
+        let found = database.rows(query)?;
+        if found == rows {
+            return Ok(());
+        }
+        ensure!(begun.elapsed() < Duration::from_secs(40), "{query}: {found:?}");
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_job_goes_on_behind_a_realm_that_fails() -> Result<()> {
+    let Some((database, _keyraft)) = open().await? else { return Ok(()) };
+
+    database.rows(
+        "CREATE TABLE hook (id TEXT REFERENCES doomed_realm); \
+         INSERT INTO doomed_realm VALUES ('first'), ('second'); INSERT INTO hook VALUES ('first')",
+    )?;
+
+    until(&database, "SELECT id FROM doomed_realm", &["first"]).await
+}
+
+#[tokio::test]
+async fn an_event_that_cannot_be_stored_is_dropped_alone() -> Result<()> {
+    let Some((database, keyraft)) = open().await? else { return Ok(()) };
+    let realm = keyraft.realm("kept", json!({ "eventsEnabled": true })).await?;
+    let shops = [Shop::open(&realm, "bad").await?, Shop::open(&realm, "good").await?];
+    database.rows("ALTER TABLE event ADD CHECK (client_id <> 'bad')")?;
+
+    // At once, so that both kinds meet in a batch.
+    let form = [("grant_type", "client_credentials")];
+    try_join_all(shops.iter().cycle().take(20).map(|shop| shop.token(&form))).await?;
+
+    until(&database, "SELECT client_id FROM event", &["good"; 10]).await?;
+    assert!(keyraft.whole_log().contains("an event cannot be stored"));
     Ok(())
 }

@@ -98,3 +98,25 @@ async fn the_page_of_consent_lasts_as_long_as_that_of_an_action() -> Result<()> 
     assert_eq!(keyraft.read(&realm.path(&format!("/users/{}/consents", alice.id))).await?, json!([]));
     Ok(())
 }
+
+#[tokio::test]
+async fn a_client_inherits_no_consent_with_the_id_of_a_deleted_one() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("heir", json!({})).await?;
+    let shop = asking(&realm, "shop", &["profile"], json!({})).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let page = agent.open(&shop.authorize(&[])?).await?;
+    let mut form = try_password(&mut agent, &page, "alice", &alice.password).await?.form()?;
+    form.fields.retain(|(name, _)| name != "cancel");
+    agent.send(&form).await?;
+    let silent = shop.authorize(&[("prompt", "none")])?;
+    parameter(&agent.open(&silent).await?.url, "code")?;
+
+    keyraft.admin(Method::DELETE, &realm.path(&format!("/clients/{}", shop.uuid)), None).await?;
+    let heir = json!({ "id": shop.uuid, "consentRequired": true, "defaultClientScopes": ["profile"] });
+    assert_eq!(Shop::open_with(&realm, "shop", heir).await?.uuid, shop.uuid);
+
+    assert_eq!(keyraft.read(&realm.path(&format!("/users/{}/consents", alice.id))).await?, json!([]));
+    assert_eq!(parameter(&agent.open(&silent).await?.url, "error")?, "interaction_required");
+    Ok(())
+}
