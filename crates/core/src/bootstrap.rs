@@ -87,13 +87,7 @@ pub(crate) async fn adopt(
     if first.is_nobody() {
         return Ok(master.users.is_empty());
     }
-    add_first(master, hasher, &first, now).await.map_err(|error| match error {
-        Error::NotFound(_) => Error::Invalid {
-            field: "$.roles.realm".into(),
-            rule: "this master has no users, and no role \"admin\" for a first administrator".into(),
-        },
-        other => other,
-    })?;
+    add_first(master, hasher, &first, now).await?;
     Ok(true)
 }
 

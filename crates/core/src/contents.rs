@@ -67,6 +67,9 @@ pub fn complete(given: &mut Representation) {
     // Scopes first: the settings bring the realm's lists, which belong to the default scopes alone.
     complete_scopes(given);
     complete_settings(given);
+    if is_master {
+        master::complete_roles(given);
+    }
     complete_roles(given, &name);
     complete_clients(given, &name, is_master);
     complete_protection(given);

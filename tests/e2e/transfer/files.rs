@@ -126,6 +126,20 @@ async fn an_imported_master_gets_the_first_administrator_unless_it_has_people() 
     Ok(())
 }
 
+#[tokio::test]
+async fn a_master_that_names_no_roles_can_be_governed() -> Result<()> {
+    let site = Site::new()?;
+    site.write("data/import/master-realm.json", &json!({ "realm": "master", "enabled": true }))?;
+
+    let server = site.start(&[("KC_BOOTSTRAP_ADMIN_PASSWORD", RESCUE)]).await?;
+
+    let keyraft = keyraft_harness::Keyraft::at(&server.base, "admin", RESCUE)?;
+    keyraft.realm("shop", json!({})).await?.person("alice").await?;
+    let included = keyraft.read("/admin/realms/master/roles/admin/composites").await?.to_string();
+    assert!(included.contains("create-realm") && included.contains("manage-users"), "{included}");
+    Ok(())
+}
+
 #[test]
 fn a_user_who_does_not_fit_is_named() -> Result<()> {
     let site = Site::new()?;

@@ -26,16 +26,26 @@ pub(super) fn representation() -> Representation {
     let names: Vec<_> = roles.iter().filter_map(|role| role["name"].as_str()).map(str::to_owned).collect();
     list(&mut given, "clients").push(client);
     client_roles(&mut given).insert("master-realm".into(), Value::Array(roles));
-    realm_roles(&mut given).extend([
-        json!({
-            "name": "admin",
-            "description": "${role_admin}",
-            "composites": {"realm": ["create-realm"], "client": {"master-realm": names}}
-        }),
-        json!({"name": "create-realm", "description": "${role_create-realm}"}),
-    ]);
+    realm_roles(&mut given).push(json!({
+        "name": "admin",
+        "description": "${role_admin}",
+        "composites": {"realm": ["create-realm"], "client": {"master-realm": names}}
+    }));
     complete(&mut given);
     given
+}
+
+/// Adds the roles without which nobody could govern, where a `master` comes without them.
+pub(super) fn complete_roles(given: &mut Representation) {
+    let roles = realm_roles(given);
+    for role in [
+        json!({"name": "admin", "description": "${role_admin}", "composites": {"realm": ["create-realm"]}}),
+        json!({"name": "create-realm", "description": "${role_create-realm}"}),
+    ] {
+        if !roles.iter().any(|own| own["name"] == role["name"]) {
+            roles.push(role);
+        }
+    }
 }
 
 /// The client `<realm>-realm` of `master` and its roles, whose holders govern `realm`.
