@@ -22,6 +22,13 @@
   annotations:
     summary: Sessions have not reached the database for a minute.
     description: People who are signed in stay so. Administrators and people whom no node has met are refused until it answers.
+- alert: KeyraftRowsRefused
+  expr: max(keyraft_cluster_rows_refused{ {{- .nodes -}} }) > 0
+  for: 10m
+  labels: {severity: warning}
+  annotations:
+    summary: The database refuses rows of sessions.
+    description: The leader's log says which and why. They stay in the cluster, and would be lost with all of its disks.
 - alert: KeyraftClockWrong
   expr: abs(keyraft_cluster_clock_offset_seconds{ {{- .nodes -}} }) > 1
   for: 5m
