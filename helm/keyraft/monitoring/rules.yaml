@@ -23,7 +23,7 @@
     summary: Sessions have not reached the database for a minute.
     description: People who are signed in stay so. Administrators and people whom no node has met are refused until it answers.
 - alert: KeyraftRowsRefused
-  expr: max(keyraft_cluster_rows_refused{ {{- .nodes -}} }) > 0
+  expr: max(keyraft_cluster_rows_set_aside{ {{- .nodes -}} }) > 0
   for: 10m
   labels: {severity: warning}
   annotations:

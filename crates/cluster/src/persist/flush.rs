@@ -91,7 +91,7 @@ impl Writer {
                 (self.checked, self.behind, self.has_notices) = (None, None, false);
                 away = None;
                 self.sieve = Sieve::new();
-                metrics::gauge!("keyraft_cluster_rows_refused").set(0.0);
+                metrics::gauge!("keyraft_cluster_rows_set_aside").set(0.0);
                 metrics::gauge!("keyraft_cluster_flush_lag_seconds").set(0.0);
                 rest(&mut applied).await;
                 continue;
@@ -124,7 +124,7 @@ impl Writer {
         let waiting = self.view().dirty_count();
         self.behind = (waiting > 0).then(|| self.behind.unwrap_or_else(Instant::now));
         let lag = self.behind.map(|since| since.elapsed()).unwrap_or_default();
-        metrics::gauge!("keyraft_cluster_rows_refused").set(as_f64(self.sieve.aside()));
+        metrics::gauge!("keyraft_cluster_rows_set_aside").set(as_f64(self.sieve.aside()));
         metrics::gauge!("keyraft_cluster_dirty").set(as_f64(waiting));
         metrics::gauge!("keyraft_cluster_flush_lag_seconds").set(lag.as_secs_f64());
     }
@@ -158,8 +158,11 @@ impl Writer {
                     return Err(BackingError::Refused(error).into());
                 }
                 if let [(key, _)] = &keys[..] {
-                    tracing::error!(?key, %error, "the database refuses a row; it stays in memory");
                     self.go_on_without(key).await?;
+                    if self.sieve.is_all_refused() {
+                        return Err(BackingError::Refused(error).into());
+                    }
+                    tracing::error!(?key, %error, "the database refuses a row; it stays in memory");
                 }
             }
             Err(stopped) => return Err(stopped),

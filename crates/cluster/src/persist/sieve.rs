@@ -11,6 +11,9 @@ use crate::machine::dirty::{Dirty, Waiting};
 /// Where so many are refused it is not for what is in them.
 const ASIDE_MAX: usize = 10_000;
 
+/// After so many rows in a row that were refused alone, the database is asked no oftener than one that is away.
+const HASTY_MAX: usize = 16;
+
 /// See the head of this file.
 #[derive(Debug)]
 pub(super) struct Sieve {
@@ -20,11 +23,13 @@ pub(super) struct Sieve {
     aside: BTreeMap<Waiting, Instant>,
     /// When one of those had its turn.
     retried: Instant,
+    /// Rows that were newly set aside since one was taken.
+    in_a_row: usize,
 }
 
 impl Sieve {
     pub(super) fn new() -> Self {
-        Self { size: BATCH, aside: BTreeMap::new(), retried: Instant::now() }
+        Self { size: BATCH, aside: BTreeMap::new(), retried: Instant::now(), in_a_row: 0 }
     }
 
     /// The next batch, and whether more may wait behind it.
@@ -45,6 +50,9 @@ impl Sieve {
     /// The database took that batch.
     pub(super) fn taken(&mut self, batch: &[Waiting]) {
         self.size = (self.size * 2).min(BATCH);
+        if !batch.is_empty() {
+            self.in_a_row = 0;
+        }
         if batch.first().is_some_and(|change| self.aside.contains_key(change)) {
             // Somebody has mended it, for the others too perhaps.
             self.aside.clear();
@@ -57,11 +65,16 @@ impl Sieve {
             [] => return false,
             [one] if self.aside.len() >= ASIDE_MAX && !self.aside.contains_key(one) => return false,
             [one] => {
-                self.aside.insert(one.clone(), now);
+                self.in_a_row += usize::from(self.aside.insert(one.clone(), now).is_none());
             }
             _ => self.size = batch.len() / 2,
         }
         true
+    }
+
+    /// Whether the database seems to refuse whatever it is given.
+    pub(super) fn is_all_refused(&self) -> bool {
+        self.in_a_row > HASTY_MAX
     }
 
     /// How many rows are set aside.
@@ -93,6 +106,20 @@ mod tests {
             for (rank, version, key) in batch {
                 dirty.remove(rank, version, key);
             }
+        }
+    }
+
+    #[test]
+    fn a_database_that_refuses_all_is_known_until_it_takes_a_row() {
+        let (mut sieve, mut dirty, now) = (Sieve::new(), Dirty::default(), Instant::now());
+        for (rows, is_all) in [(0..5, false), (5..40, true), (40..41, false)] {
+            for index in rows {
+                dirty.add(Rank::Rest, Version { epoch: 1, index }, DirtyKey::Notice(index));
+            }
+
+            drain(&mut sieve, &mut dirty, now, |index| index < 40);
+
+            assert_eq!(sieve.is_all_refused(), is_all);
         }
     }
 
