@@ -238,3 +238,40 @@ async fn a_service_that_may_administrate_is_made_at_the_first_start_or_by_comman
     assert_eq!(service_token(&server, "rescue", "another-very-long-walk").await?, 401);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_backup_in_a_folder_holds_all_that_one_in_a_file_does() -> Result<()> {
+    let folder = Folder::new()?;
+    Server::start(&folder, &[]).await?;
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let run = |words: &[&str]| {
+        let (status, said) = on_data(&folder, words)?;
+        anyhow::ensure!(status == Some(0), "{words:?}: {said}");
+        Ok(())
+    };
+    let whole = || -> Result<serde_json::Value> {
+        run(&["export", "--realm", "shop", "--file", &path("whole.json")])?;
+        Ok(serde_json::from_slice(&std::fs::read(path("whole.json"))?)?)
+    };
+    let mut realm = file();
+    realm["clients"][0]["serviceAccountsEnabled"] = json!(true);
+    realm["organizationsEnabled"] = json!(true);
+    let members = json!([{ "username": "alice", "membershipType": "UNMANAGED" }]);
+    realm["organizations"] = json!([{ "name": "acme", "alias": "acme", "domains": [{ "name": "acme.example" }], "members": members }]);
+    std::fs::write(path("shop.json"), realm.to_string())?;
+    run(&["import", "--file", &path("shop.json")])?;
+    let before = whole()?;
+    assert_eq!(before["users"].as_array().map(Vec::len), Some(2));
+    assert_eq!(before["organizations"][0]["members"][0]["username"], "alice");
+
+    for users in ["different_files", "same_file", "realm_file"] {
+        run(&["export", "--realm", "shop", "--dir", &path(users), "--users", users])?;
+        run(&["import", "--dir", &path(users), "--override", "true"])?;
+
+        assert_eq!(whole()?, before, "{users}");
+    }
+    run(&["export", "--realm", "shop", "--dir", &path("skip"), "--users", "skip"])?;
+    run(&["import", "--dir", &path("skip"), "--override", "true"])?;
+    assert_eq!(whole()?["organizations"][0]["alias"], "acme");
+    Ok(())
+}

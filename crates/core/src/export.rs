@@ -180,14 +180,16 @@ pub fn representation(image: &RealmImage, options: Options) -> Result<Representa
     if !default_groups.is_empty() {
         members.insert("defaultGroups".into(), json!(default_groups));
     }
-    if options.users && !image.parts.organizations.is_empty() {
-        members.insert("organizations".into(), parts::organizations(image)?);
+    // Keycloak's partial export has none; a backup needs them even without their members.
+    if !matches!(options.secrets, Secrets::Masked) && !image.parts.organizations.is_empty() {
+        members.insert("organizations".into(), parts::organizations(image, options.users)?);
     }
     if options.clients {
         members.insert("clients".into(), clients::clients(image, &labels, options.secrets)?);
     }
     members.extend(clients::scope_mappings(image, &labels, options.clients));
-    let people = if options.users { users(image)? } else { people::accounts(image, &labels, options)? };
+    let people =
+        if options.users { users(image, &labels)? } else { people::accounts(image, &labels, options)? };
     if !people.is_empty() {
         members.insert("users".into(), Value::Array(people));
     }
@@ -195,18 +197,9 @@ pub fn representation(image: &RealmImage, options: Options) -> Result<Representa
     Ok(ordered(members))
 }
 
-/// The representations of a realm's users, by name, for users files beside the realm's own.
-///
-/// # Errors
-/// [`Error::Internal`] when an entity does not serialise.
-pub fn users(image: &RealmImage) -> Result<Vec<Value>, Error> {
-    let labels = Labels::of(image);
-    image.users.iter().map(|user| people::user(user, &labels)).collect()
-}
-
-/// What an import brought of the users of directories, for files beside the realm's own.
-pub fn federated_users(image: &RealmImage) -> &[Value] {
-    image.parts.realm.rest.get(Realm::FEDERATED_USERS).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+/// The representations of a realm's users, by name.
+fn users(image: &RealmImage, labels: &Labels) -> Result<Vec<Value>, Error> {
+    image.users.iter().map(|user| people::user(user, labels)).collect()
 }
 
 fn ordered(mut members: Rest) -> Rest {

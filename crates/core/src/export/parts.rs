@@ -32,11 +32,12 @@ pub(super) fn settings(image: &RealmImage, secrets: Secrets) -> Result<Rest, Err
 }
 
 /// Organizations with their members and identity providers.
-pub(super) fn organizations(image: &RealmImage) -> Result<Value, Error> {
+pub(super) fn organizations(image: &RealmImage, with_members: bool) -> Result<Value, Error> {
     let brokers = brokers::all(&image.parts.realm);
+    let users = if with_members { image.users.as_slice() } else { &[] };
     let shown = image.parts.organizations.iter().map(|one| {
         let mut members = object(one)?;
-        let own = image.users.iter().filter_map(|entry| Some((entry, entry.user.membership(&one.id)?)));
+        let own = users.iter().filter_map(|entry| Some((entry, entry.user.membership(&one.id)?)));
         let people: Vec<_> = own
             .map(|(entry, membership)| {
                 let kind = if membership.managed { "MANAGED" } else { "UNMANAGED" };

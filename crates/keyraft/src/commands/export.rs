@@ -107,20 +107,21 @@ fn in_folder(folder: &Path, image: &RealmImage, users: Option<Users>, per_file: 
     let name = &image.parts.realm.realm;
     // A name is part of a file's name here: it must not lead elsewhere.
     ensure!(!name.contains(['/', '\\']), "the name of the realm {name:?} cannot be part of a file's name");
-    let options = Options { users: users == Users::RealmFile, ..Options::BACKUP };
-    let realm = Value::Object(export::representation(image, options)?.into_iter().collect());
-    write(&folder.join(format!("{name}-realm.json")), &realm)?;
-    let per_file = match users {
-        Users::Skip | Users::RealmFile => return remove_stale(folder, name, &HashSet::new()),
-        Users::SameFile => usize::MAX,
-        Users::DifferentFiles => per_file,
+    let options = Options { users: users != Users::Skip, ..Options::BACKUP };
+    let mut realm = export::representation(image, options)?;
+    let apart: &[_] = match users {
+        Users::Skip | Users::RealmFile => &[],
+        Users::SameFile | Users::DifferentFiles => {
+            &[("users", "users"), ("federated-users", Realm::FEDERATED_USERS)]
+        }
     };
-    let people = export::users(image)?;
+    let apart: Vec<_> =
+        apart.iter().map(|&(kind, member)| (kind, member, realm.shift_remove(member))).collect();
+    write(&folder.join(format!("{name}-realm.json")), &Value::Object(realm.into_iter().collect()))?;
+    let per_file = if users == Users::SameFile { usize::MAX } else { per_file };
     let mut written = HashSet::new();
-    for (kind, member, people) in [
-        ("users", "users", people.as_slice()),
-        ("federated-users", Realm::FEDERATED_USERS, export::federated_users(image)),
-    ] {
+    for (kind, member, people) in apart {
+        let Some(Value::Array(people)) = people else { continue };
         for (number, people) in people.chunks(per_file).enumerate() {
             let file = folder.join(format!("{name}-{kind}-{number}.json"));
             write(&file, &json!({ "realm": name, member: people }))?;
