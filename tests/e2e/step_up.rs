@@ -261,7 +261,10 @@ async fn the_password_grant_climbs_to_its_clients_minimum() -> Result<()> {
 
     assert_eq!(claims(shop.token(&form[..3]).await?.text("access_token")?)?["acr"], "1");
     assert_eq!(bank.token(&form[..3]).await?.refusal(), (400, "invalid_grant"));
-    assert_eq!(claims(bank.token(&form).await?.text("access_token")?)?["acr"], "gold");
+    assert_eq!(Asker::with(&shop, &shop.token(&form[..3]).await?)?.remove_codes().await?, 403);
+    let high = bank.token(&form).await?;
+    assert_eq!(claims(high.text("access_token")?)?["acr"], "gold");
+    assert_eq!(Asker::with(&bank, &high)?.remove_codes().await?, 204);
     Ok(())
 }
 

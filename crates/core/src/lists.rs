@@ -82,12 +82,12 @@ impl Core {
         Ok(clients::always_shown(&self.store, realm).await?)
     }
 
-    /// The ids of the browser flows that clients have in place of the realm's.
+    /// The ids of the flows, for browsers and for the password grant, that clients have in place of the realm's.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn browser_flows_of_clients(&self, realm: &RealmId) -> Result<Vec<String>, Error> {
-        Ok(clients::browser_flows(&self.store, realm).await?)
+    pub async fn flows_of_clients(&self, realm: &RealmId) -> Result<Vec<String>, Error> {
+        Ok(clients::own_flows(&self.store, realm).await?)
     }
 
     /// The `client_id` of each of these clients that is still there.

@@ -42,8 +42,9 @@ pub async fn is_out_of_reach(
     if higher.is_empty() {
         return Ok(false);
     }
-    let bound = core.browser_flows_of_clients(&realm.realm.id).await?;
+    let bound = core.flows_of_clients(&realm.realm.id).await?;
+    let usual = [&realm.realm.browser_flow, &realm.realm.direct_grant_flow];
     Ok(higher
         .iter()
-        .any(|flow| flow.alias == realm.realm.browser_flow || bound.iter().any(|id| id == flow.id.as_str())))
+        .any(|flow| usual.contains(&&flow.alias) || bound.iter().any(|id| id == flow.id.as_str())))
 }

@@ -90,15 +90,13 @@ pub async fn always_shown(on: &impl Source, realm: &RealmId) -> Result<Vec<Clien
     Ok(found)
 }
 
-/// The ids of the browser flows that clients have in place of the realm's.
+/// The ids of the flows, for browsers and for the password grant, that clients have in place of the realm's.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn browser_flows(on: &impl Source, realm: &RealmId) -> Result<Vec<String>, Error> {
-    let found = mentioning(on, realm, r#"%"browser":%"#).await?.into_iter();
-    Ok(found
-        .filter_map(|mut client| client.authentication_flow_binding_overrides.shift_remove("browser"))
-        .collect())
+pub async fn own_flows(on: &impl Source, realm: &RealmId) -> Result<Vec<String>, Error> {
+    let found = mentioning(on, realm, r#"%"authenticationFlowBindingOverrides":{"%"#).await?.into_iter();
+    Ok(found.flat_map(|client| client.authentication_flow_binding_overrides.into_values()).collect())
 }
 
 /// Clients whose text fits a pattern: the others, which may be thousands, are neither sent nor unsealed.
