@@ -301,3 +301,23 @@ async fn a_password_alone_changes_no_device_that_another_client_asks_for() -> Re
     assert_eq!(Asker::with(&usual, &usual.sign_in(&alice).await?)?.remove_codes().await?, 204);
     Ok(())
 }
+
+#[tokio::test]
+async fn who_has_just_set_a_device_up_may_add_another() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = climbing(&keyraft, 600).await?;
+    realm.change(json!({ "browserFlow": "browser" })).await?;
+    bound(&realm, "climb").await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let adding = shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?;
+    let (mut hers, mut other) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    shop.code(&mut hers, &alice).await?;
+    shop.code(&mut other, &alice).await?;
+
+    let page = hers.open(&adding).await?;
+    set_up(&mut hers, &page).await?;
+
+    assert!(hers.open(&adding).await?.form()?.has("totp"));
+    assert_eq!(other.open(&adding).await?.status, 403);
+    Ok(())
+}

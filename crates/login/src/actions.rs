@@ -175,6 +175,9 @@ async fn settle(journey: &mut Journey, action: Action, user: &UserRecord) -> Res
     reload(journey, user).await?;
     if action == Action::ConfigureTotp {
         journey.prove_codes().await?;
+        if let Some(identity) = journey.continued() {
+            second_factor::note_set_up(journey.core(), &identity.session).await?;
+        }
     }
     Ok(())
 }

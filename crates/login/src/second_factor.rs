@@ -17,6 +17,11 @@ pub fn note(progress: &Progress) -> Option<(String, String)> {
     progress.proven.values().any(|kind| kind == "otp").then(|| (NOTE.to_owned(), "true".to_owned()))
 }
 
+/// Notes that a code was given to set a device up: who holds one could give the next too.
+pub(crate) async fn note_set_up(core: &Core, session: &UserSession) -> Result<(), Error> {
+    core.sessions.note(session, NOTE.to_owned(), "true".to_owned()).await
+}
+
 /// Whether a flow in use takes codes for a level, and the session has neither that level nor given a code.
 ///
 /// # Errors
