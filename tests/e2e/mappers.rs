@@ -130,3 +130,19 @@ async fn what_a_clients_own_roles_include_is_in_its_scope() -> Result<()> {
     assert_eq!(listed[0]["name"], "uma_authorization", "{listed}");
     Ok(())
 }
+
+#[tokio::test]
+async fn a_client_that_came_with_too_large_a_mapper_can_be_disabled() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let deep = fixed(&["a"; 33].join("."), "deep", "String");
+    let shop = json!({ "id": "deep-shop", "clientId": "shop", "protocolMappers": [deep] });
+    let realm = keyraft.realm("deep", json!({ "clients": [shop] })).await?;
+    let path = realm.path("/clients/deep-shop");
+    let mut shop = keyraft.read(&path).await?;
+    shop["enabled"] = json!(false);
+
+    keyraft.admin(http::Method::PUT, &path, Some(shop)).await?;
+
+    assert_eq!(keyraft.read(&path).await?["enabled"], false);
+    Ok(())
+}

@@ -134,7 +134,11 @@ impl Core {
         rules::check(&changed, levels::judge(realm, &changed))?;
         self.check_sector(&changed, &changed.protocol_mappers).await?;
         if given.contains_key("protocolMappers") {
-            for mapper in &changed.protocol_mappers {
+            // One that an import brought and that does not run must not keep its client from being changed.
+            let is_idle = |mapper| {
+                crate::mappers::bounds::excess(mapper).is_some() && current.protocol_mappers.contains(mapper)
+            };
+            for mapper in changed.protocol_mappers.iter().filter(|mapper| !is_idle(*mapper)) {
                 self.may_map(realm, mapper, by).await?;
             }
         }
