@@ -120,3 +120,20 @@ async fn a_client_inherits_no_consent_with_the_id_of_a_deleted_one() -> Result<(
     assert_eq!(parameter(&agent.open(&silent).await?.url, "error")?, "interaction_required");
     Ok(())
 }
+
+#[tokio::test]
+async fn the_page_shows_what_is_handed_over() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("shown", json!({})).await?;
+    let shop = asking(&realm, "shop", &["profile", "email", "offline_access"], json!({})).await?;
+    let names = json!({ "firstName": "Alice", "lastName": "Berg", "email": "berg@example.com" });
+    let (alice, mut agent) = (realm.person_with("alice", names).await?, Agent::new(&keyraft));
+
+    let page = agent.open(&shop.authorize(&[])?).await?;
+    let page = try_password(&mut agent, &page, "alice", &alice.password).await?;
+
+    for shown in ["Alice Berg · alice", "berg@example.com", "while you are away"] {
+        assert!(page.body.contains(shown), "{shown}: {}", page.body);
+    }
+    Ok(())
+}

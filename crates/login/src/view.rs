@@ -291,6 +291,20 @@ fn remember(journey: &Journey) -> Option<Remember> {
     })
 }
 
+/// What a built-in scope tells of this person. It is known by its text: who has changed what it gives has changed that too.
+fn handed_over(text: &str, user: &keyraft_model::User, t: &Messages) -> Option<String> {
+    match text {
+        "${profileScopeConsentText}" => Some(
+            user.full_name()
+                .map_or_else(|| user.username.clone(), |name| format!("{name} · {}", user.username)),
+        ),
+        "${emailScopeConsentText}" => user.email.clone(),
+        "${phoneScopeConsentText}" => user.attributes.get("phoneNumber")?.first().cloned(),
+        "${offlineAccessScopeConsentText}" => Some(t.get("consentOffline").into_owned()),
+        _ => None,
+    }
+}
+
 /// The page that asks what an application may do.
 pub(crate) fn consent(journey: &Journey, user: &UserRecord) -> Response {
     let t = texts(journey);
@@ -298,7 +312,10 @@ pub(crate) fn consent(journey: &Journey, user: &UserRecord) -> Response {
     let frame = frame(journey, &t, &client);
     let scopes: Vec<_> = consents::asked_for(journey, user)
         .into_iter()
-        .map(|asked| ConsentScope { text: t.resolve(asked.text).into_owned(), detail: None })
+        .map(|asked| ConsentScope {
+            text: t.resolve(asked.text).into_owned(),
+            detail: handed_over(asked.text, &user.user, &t),
+        })
         .collect();
     let attributes = &journey.browser.client.client;
     let host = journey.browser.client.client.redirect_uris.first().and_then(|uri| url::Url::parse(uri).ok());
