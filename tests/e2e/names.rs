@@ -378,3 +378,15 @@ async fn an_administrators_token_is_of_this_servers_name_alone() -> Result<()> {
     assert_eq!((own.as_u16(), foreign.send().await?.status().as_u16()), (200, 401));
     Ok(())
 }
+
+#[tokio::test]
+async fn administrators_are_led_to_their_own_name() -> Result<()> {
+    let keyraft = production(&[("KC_HOSTNAME_ADMIN", "https://admin.example.com")]).await?;
+
+    let made = keyraft.admin(Method::POST, "/admin/realms", Some(json!({ "realm": "named" }))).await?;
+    let discovery = keyraft.read("/realms/named/.well-known/openid-configuration").await?;
+
+    assert_eq!(made.headers()["location"], "https://admin.example.com/admin/realms/named");
+    assert_eq!(discovery["issuer"], format!("{NAME}/realms/named"));
+    Ok(())
+}

@@ -18,7 +18,7 @@ fn id_on(page: &Answer) -> Result<&str> {
 #[tokio::test]
 async fn an_id_leads_to_one_line_of_the_log() -> Result<()> {
     for format in ["text", "json"] {
-        let settings = [("KEYRAFT_LOG_LEVEL", "warn"), ("KEYRAFT_LOG_FORMAT", format)];
+        let settings = [("KC_LOG_LEVEL", "warn"), ("KEYRAFT_LOG_FORMAT", format)];
         let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;
         // Its direct grant leads through a flow that is gone, which is our fault and not the caller's.
         let lost = json!({
