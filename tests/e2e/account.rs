@@ -349,3 +349,26 @@ async fn a_fresh_master_has_keycloaks_name_for_programs_alone() -> Result<()> {
     assert_eq!(keyraft.read("/admin/realms/master").await?["displayName"], "Keycloak");
     Ok(())
 }
+
+#[tokio::test]
+async fn the_page_of_devices_leads_to_a_new_password_and_back() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if !keyraft.is_own() {
+        return Ok(()); // the original's pages are an application of their own
+    }
+    let realm = keyraft.realm("stolen", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let (devices, mut agent) = (format!("{}/account/devices", realm.issuer()), Agent::new(&keyraft));
+    shop.code(&mut agent, &alice).await?;
+
+    let page = agent.open(&devices).await?;
+    let link = page.body.split('"').find(|part| part.contains("kc_action")).unwrap_or_default();
+    let mut form = agent.open(&link.replace("&#38;", "&").replace("&amp;", "&")).await?.form()?;
+    form.fields.retain(|(name, _)| name != "cancel-aia");
+    form.fill("password-new", "a walk by the sea");
+
+    assert_eq!(agent.send(&form).await?.url.as_str(), devices);
+    let new = [("grant_type", "password"), ("username", "alice"), ("password", "a walk by the sea")];
+    assert_eq!(shop.token(&new).await?.status, 200);
+    Ok(())
+}

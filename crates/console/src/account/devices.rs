@@ -15,7 +15,7 @@ use keyraft_web::{
     Form, Notice, Page, Query, RequestId, RequestOrigin, Tone, csrf, device, failure, page, time,
 };
 
-use super::door::{Call, Visitor};
+use super::door::{Call, Visitor, password_address};
 use super::pages::{Device, DevicesPage};
 use super::rest::{MANAGES, READS_PROFILE};
 use super::{ALL_KINDS, DEVICES};
@@ -37,7 +37,7 @@ pub(super) async fn show(
         Ok(visitor) => visitor,
         Err(answer) => return *answer,
     };
-    match page(&oidc.core, &visitor, call.query.get("done")).await {
+    match page(&oidc.core, &visitor, &call).await {
         Ok(page) => page.into_response(),
         Err(error) => unavailable(&call, &error),
     }
@@ -103,7 +103,7 @@ async fn end(
     Ok(ended.len())
 }
 
-async fn page(core: &Core, visitor: &Visitor, done: Option<&str>) -> Result<Page, Error> {
+async fn page(core: &Core, visitor: &Visitor, call: &Call) -> Result<Page, Error> {
     let own = &visitor.identity.session;
     let mut sessions = core.sessions.of_user(&own.realm, &own.user, ALL_KINDS).await?;
     // An offline session has the handle of the session that it came from: they are one device.
@@ -115,13 +115,15 @@ async fn page(core: &Core, visitor: &Visitor, done: Option<&str>) -> Result<Page
         devices.push(shown(core, visitor, session).await?);
     }
     let t = &visitor.t;
-    let notice = match done {
+    let notice = match call.query.get("done") {
         Some("device") => Some(Notice::new(Tone::Done, t.get("deviceSignedOut"))),
         Some("others") => Some(Notice::new(Tone::Done, t.get("othersSignedOut"))),
         _ => None,
     };
     let (frame, bar, token) = (visitor.frame(), visitor.bar(DEVICES), visitor.token());
-    let page = DevicesPage { t, frame: &frame, bar: &bar, notice, devices: &devices, token: &token };
+    let password = &password_address(&call.origin.issuer(&visitor.realm.realm), DEVICES);
+    let page =
+        DevicesPage { t, frame: &frame, bar: &bar, notice, devices: &devices, token: &token, password };
     Ok(Page::new(&page, t).policy(ContentPolicy::StaysHere))
 }
 

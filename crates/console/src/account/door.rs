@@ -122,18 +122,25 @@ impl Visitor {
 }
 
 /// Sends a browser to sign in, and back to the page `here`.
-///
-/// The challenge is random and its verifier nobody's: the code that comes back cannot be redeemed at all.
 fn sign_in(issuer: &str, here: &str) -> Response {
+    page::redirect(StatusCode::FOUND, &sign_in_address(issuer, here))
+}
+
+/// Where a person changes his password, and comes back to the page `here`.
+pub(super) fn password_address(issuer: &str, here: &str) -> String {
+    sign_in_address(issuer, here) + "&kc_action=UPDATE_PASSWORD"
+}
+
+/// The challenge is random and its verifier nobody's: the code that comes back cannot be redeemed at all.
+fn sign_in_address(issuer: &str, here: &str) -> String {
     let back = format!("{issuer}/account{}", if here.is_empty() { "/" } else { here });
-    let location = format!(
+    format!(
         "{issuer}/protocol/openid-connect/auth?client_id={CLIENT}&redirect_uri={}&response_type=code&scope=openid\
          &state={}&code_challenge={}&code_challenge_method=S256",
         query_value(&back),
         random::base64url(12),
         random::base64url(32),
-    );
-    page::redirect(StatusCode::FOUND, &location)
+    )
 }
 
 struct Refusal<'a> {

@@ -92,6 +92,8 @@ pub struct DevicesPage<'a> {
     pub notice: Option<Notice<'a>>,
     /// The devices, this one first.
     pub devices: &'a [Device],
+    /// Where the password is changed.
+    pub password: &'a str,
     /// The token that every form carries.
     pub token: &'a str,
 }

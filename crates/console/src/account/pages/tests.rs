@@ -37,7 +37,15 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     ];
     let devices = [device("a1", "Firefox on Linux", true), device("b2", "Safari on iPhone", false)];
     let notice = Some(Notice::new(Tone::Done, t.get("deviceSignedOut")));
-    let devices = DevicesPage { t, frame: &frame, bar: &bar, notice, devices: &devices, token: "0123abcd" };
+    let devices = DevicesPage {
+        t,
+        frame: &frame,
+        bar: &bar,
+        notice,
+        devices: &devices,
+        password: "/auth",
+        token: "0123abcd",
+    };
     let profile = ProfilePage { t, frame: &frame, bar: &bar, facts: &facts };
     let issuer = "http://localhost:8080/realms/master";
     let welcome = WelcomePage { t, frame: &frame, issuer, account: "/realms/master/account" };
