@@ -1,5 +1,6 @@
 //! Realms that come in files.
 
+mod backups;
 mod files;
 mod secrets;
 mod site;

@@ -182,7 +182,7 @@ pub fn representation(image: &RealmImage, options: Options) -> Result<Representa
     }
     // Keycloak's partial export has none; a backup needs them even without their members.
     if !matches!(options.secrets, Secrets::Masked) && !image.parts.organizations.is_empty() {
-        members.insert("organizations".into(), parts::organizations(image, options.users)?);
+        members.insert("organizations".into(), parts::organizations(image, &labels, options.users)?);
     }
     if options.clients {
         members.insert("clients".into(), clients::clients(image, &labels, options.secrets)?);

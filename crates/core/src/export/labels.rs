@@ -15,7 +15,15 @@ pub(super) struct Labels<'a> {
     scopes: HashMap<&'a str, &'a str>,
     flows: HashMap<&'a str, &'a str>,
     configs: HashMap<&'a str, &'a str>,
-    groups: HashMap<&'a str, String>,
+    groups: HashMap<&'a str, Place<'a>>,
+}
+
+/// Where a group stands.
+#[derive(Debug)]
+struct Place<'a> {
+    /// Whose tree it is in; none: the realm's.
+    organization: Option<&'a str>,
+    path: String,
 }
 
 impl<'a> Labels<'a> {
@@ -39,7 +47,7 @@ impl<'a> Labels<'a> {
                 .collect(),
             flows: parts.flows.iter().map(|flow| (flow.id.as_str(), flow.alias.as_str())).collect(),
             configs: parts.configs.iter().map(|config| (config.id.as_str(), config.alias.as_str())).collect(),
-            groups: paths(image),
+            groups: places(image),
             clients,
         }
     }
@@ -65,26 +73,38 @@ impl<'a> Labels<'a> {
         self.configs.get(id).copied()
     }
 
+    /// The path of a group of the realm itself: that of an organization's would be taken for one.
     pub(super) fn group(&self, id: &GroupId) -> Option<&str> {
-        self.groups.get(id.as_str()).map(String::as_str)
+        self.path(id).filter(|_| self.organization_of(id).is_none())
+    }
+
+    /// The path of any group, within its tree.
+    pub(super) fn path(&self, id: &GroupId) -> Option<&str> {
+        self.groups.get(id.as_str()).map(|place| place.path.as_str())
+    }
+
+    pub(super) fn organization_of(&self, id: &GroupId) -> Option<&'a str> {
+        self.groups.get(id.as_str())?.organization
     }
 }
 
-/// The paths of all groups; a group whose parents form a circle has none.
-fn paths(image: &RealmImage) -> HashMap<&str, String> {
+/// The places of all groups; a group whose parents form a circle has none.
+fn places(image: &RealmImage) -> HashMap<&str, Place<'_>> {
     let groups = &image.parts.groups;
     let by_id: HashMap<&str, _> = groups.iter().map(|group| (group.id.as_str(), group)).collect();
-    let path = |id: &str| {
-        let mut names = Vec::new();
+    let place = |id: &str| {
+        let (mut names, mut above) = (Vec::new(), None);
         let mut next = by_id.get(id);
         while let Some(group) = next {
             if names.len() > groups.len() {
                 return None;
             }
             names.push(group.name.as_str());
-            next = group.parent.as_ref().and_then(|parent| by_id.get(parent.as_str()));
+            above = group.parent.as_ref().map(GroupId::as_str);
+            next = above.and_then(|parent| by_id.get(parent));
         }
-        Some(names.iter().rev().fold(String::new(), |path, name| path + "/" + name))
+        let path = names.iter().rev().fold(String::new(), |path, name| path + "/" + name);
+        Some(Place { organization: above, path })
     };
-    groups.iter().filter_map(|group| Some((group.id.as_str(), path(group.id.as_str())?))).collect()
+    groups.iter().filter_map(|group| Some((group.id.as_str(), place(group.id.as_str())?))).collect()
 }

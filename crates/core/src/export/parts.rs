@@ -2,12 +2,19 @@
 
 use std::collections::HashSet;
 
-use keyraft_model::{Component, Group, Rest, Role, RoleId, Secrets as _, component::KEY_PROVIDER};
+use keyraft_model::{
+    Component, GroupId, Membership, Rest, Role, RoleId, Secrets as _, component::KEY_PROVIDER,
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{Labels, Secrets, object};
-use crate::{Error, brokers, image::RealmImage, organizations::of_broker, realms::MASKED};
+use crate::{
+    Error, brokers,
+    image::{RealmImage, UserImage},
+    organizations::of_broker,
+    realms::MASKED,
+};
 
 /// Configuration of generated keys that goes with the key.
 const OF_KEYS: [&str; 3] = ["certificate", "kid", "keyUse"];
@@ -31,19 +38,18 @@ pub(super) fn settings(image: &RealmImage, secrets: Secrets) -> Result<Rest, Err
     Ok(members)
 }
 
-/// Organizations with their members and identity providers.
-pub(super) fn organizations(image: &RealmImage, with_members: bool) -> Result<Value, Error> {
+/// Organizations with their members, groups and identity providers.
+pub(super) fn organizations(
+    image: &RealmImage,
+    labels: &Labels<'_>,
+    with_members: bool,
+) -> Result<Value, Error> {
     let brokers = brokers::all(&image.parts.realm);
     let users = if with_members { image.users.as_slice() } else { &[] };
     let shown = image.parts.organizations.iter().map(|one| {
         let mut members = object(one)?;
         let own = users.iter().filter_map(|entry| Some((entry, entry.user.membership(&one.id)?)));
-        let people: Vec<_> = own
-            .map(|(entry, membership)| {
-                let kind = if membership.managed { "MANAGED" } else { "UNMANAGED" };
-                json!({"username": entry.user.username, "membershipType": kind})
-            })
-            .collect();
+        let people: Vec<_> = own.map(|(entry, membership)| member(entry, membership, labels)).collect();
         let own = brokers.iter().filter(|broker| of_broker(broker) == Some(one.id.as_str()));
         let providers: Vec<_> = own
             .map(|broker| {
@@ -51,7 +57,8 @@ pub(super) fn organizations(image: &RealmImage, with_members: bool) -> Result<Va
                 json!({"alias": brokers::alias(broker), "enabled": enabled, "config": {}})
             })
             .collect();
-        for (name, list) in [("members", people), ("identityProviders", providers)] {
+        let groups = children(image, labels, Some(&one.id.as_str().into()), 0);
+        for (name, list) in [("members", people), ("identityProviders", providers), ("groups", groups)] {
             if !list.is_empty() {
                 members.insert(name.into(), list.into());
             }
@@ -59,6 +66,18 @@ pub(super) fn organizations(image: &RealmImage, with_members: bool) -> Result<Va
         Ok(Value::Object(members))
     });
     shown.collect()
+}
+
+/// A member of an organization, who names his groups there by their ids.
+fn member(entry: &UserImage, membership: &Membership, labels: &Labels<'_>) -> Value {
+    let kind = if membership.managed { "MANAGED" } else { "UNMANAGED" };
+    let mut shown = json!({"username": entry.user.username, "membershipType": kind});
+    let is_own = |id: &&GroupId| labels.organization_of(id) == Some(membership.id.as_str());
+    let groups: Vec<_> = entry.groups.iter().filter(is_own).collect();
+    if !groups.is_empty() {
+        shown["groups"] = json!(groups);
+    }
+    shown
 }
 
 pub(super) fn values<T: Serialize>(entities: &[T]) -> Result<Value, Error> {
@@ -139,15 +158,14 @@ pub(super) fn held<'a>(ids: &[RoleId], labels: &Labels<'a>) -> (Vec<&'a str>, Re
 }
 
 pub(super) fn groups(image: &RealmImage, labels: &Labels<'_>) -> Value {
-    children(image, labels, None, 0)
+    children(image, labels, None, 0).into()
 }
 
-fn children(image: &RealmImage, labels: &Labels<'_>, parent: Option<&Group>, depth: usize) -> Value {
+fn children(image: &RealmImage, labels: &Labels<'_>, parent: Option<&GroupId>, depth: usize) -> Vec<Value> {
     if depth > MAX_DEPTH {
-        return json!([]);
+        return Vec::new();
     }
-    let id = parent.map(|parent| &parent.id);
-    let own = image.parts.groups.iter().filter(|group| group.parent.as_ref() == id);
+    let own = image.parts.groups.iter().filter(|group| group.parent.as_ref() == parent);
     own.map(|group| {
         let (realm, client) = held(&group.roles, labels);
         let mut members = group.rest.clone();
@@ -156,11 +174,11 @@ fn children(image: &RealmImage, labels: &Labels<'_>, parent: Option<&Group>, dep
         if let Some(description) = &group.description {
             members.insert("description".into(), json!(description));
         }
-        members.insert("path".into(), json!(labels.group(&group.id)));
+        members.insert("path".into(), json!(labels.path(&group.id)));
         if let Some(parent) = &group.parent {
             members.insert("parentId".into(), json!(parent));
         }
-        members.insert("subGroups".into(), children(image, labels, Some(group), depth + 1));
+        members.insert("subGroups".into(), children(image, labels, Some(&group.id), depth + 1).into());
         members.insert("attributes".into(), json!(group.attributes));
         members.insert("realmRoles".into(), json!(realm));
         members.insert("clientRoles".into(), Value::Object(client));

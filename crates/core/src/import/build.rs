@@ -63,7 +63,8 @@ pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImag
     };
     image.clients = clients::build(&mut given, &mut names, &realm_scopes, &mut mappings, now)?;
     image.users = users::build(&mut given, &mut names, now)?;
-    image.parts.organizations = organizations::build(&mut given, &mut image.users, &mut names)?;
+    image.parts.organizations =
+        organizations::build(&mut given, &mut image.users, &mut image.parts.groups, &mut names)?;
     image.parts.roles.append(&mut names.made);
     let mut default_groups = Vec::new();
     for group in take_texts(&mut given, "defaultGroups", "$")? {

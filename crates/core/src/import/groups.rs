@@ -1,6 +1,6 @@
 //! The tree of groups.
 
-use keyraft_model::{Group, GroupId};
+use keyraft_model::{Group, GroupId, OrganizationId};
 use serde_json::Value;
 
 use super::{
@@ -18,8 +18,19 @@ const DERIVED: [&str; 5] = ["path", "parentId", "subGroupCount", "access", "subG
 
 /// Takes the groups out of a representation, parents before their children.
 pub(super) fn build(given: &mut Representation, names: &mut Names) -> Result<Vec<Group>, Error> {
+    tree(take_list(given, "groups", "$")?, "$.groups", None, names)
+}
+
+/// Reads the groups of an organization, or of the realm. Only the realm's are known by their paths.
+pub(super) fn tree(
+    top: Vec<Value>,
+    path: &str,
+    of: Option<&OrganizationId>,
+    names: &mut Names,
+) -> Result<Vec<Group>, Error> {
     let mut groups = Vec::new();
-    let mut open: Vec<_> = numbered(take_list(given, "groups", "$")?, "$.groups", None, 0);
+    let root = of.map(|id| (GroupId::from(id.as_str()), String::new()));
+    let mut open = numbered(top, path, root.as_ref(), 0);
     open.reverse();
     while let Some((value, path, parent, depth)) = open.pop() {
         if depth > MAX_DEPTH {
@@ -41,7 +52,7 @@ pub(super) fn build(given: &mut Representation, names: &mut Names) -> Result<Vec
             }
             None => format!("/{name}"),
         };
-        if names.groups.insert(place.clone(), group.id.clone()).is_some() {
+        if of.is_none() && names.groups.insert(place.clone(), group.id.clone()).is_some() {
             return Err(wrong(&path, &format!("the group {place:?} stands here twice")));
         }
         let below = (group.id.clone(), place);

@@ -1,0 +1,75 @@
+//! What administrators have made of a realm comes back from its backup.
+
+use anyhow::{Context as _, Result};
+use http::Method;
+use keyraft_harness::Keyraft;
+use serde_json::{Value, json};
+
+use super::site::Site;
+use crate::starting::{RESCUE, Server};
+
+/// A server with the realm `shop`.
+struct Shop {
+    server: Server,
+    keyraft: Keyraft,
+    site: Site,
+}
+
+impl Shop {
+    async fn with(mut realm: Value) -> Result<Self> {
+        let site = Site::new()?;
+        realm["realm"] = json!("shop");
+        site.write("data/import/shop.json", &realm)?;
+        Self::at(site).await
+    }
+
+    async fn at(site: Site) -> Result<Self> {
+        let server = site.start(&[("KC_BOOTSTRAP_ADMIN_PASSWORD", RESCUE)]).await?;
+        let keyraft = Keyraft::at(&server.base, "admin", RESCUE)?;
+        Ok(Self { server, keyraft, site })
+    }
+
+    /// The same after it was replaced by its backup.
+    async fn restored(self) -> Result<Self> {
+        drop(self.server);
+        self.site.run("export --dir out")?;
+        self.site.run("import --dir out")?;
+        Self::at(self.site).await
+    }
+
+    async fn put(&self, path: &str, body: Option<Value>) -> Result<()> {
+        self.keyraft.admin(Method::PUT, &format!("/admin/realms/shop{path}"), body).await.map(drop)
+    }
+
+    /// One member of each item of a list.
+    async fn each(&self, path: &str, member: &str) -> Result<Vec<Value>> {
+        let list = self.keyraft.read(&format!("/admin/realms/shop{path}")).await?;
+        Ok(list.as_array().context("no list")?.iter().map(|item| item[member].clone()).collect())
+    }
+}
+
+#[tokio::test]
+async fn groups_of_an_organization_stay_its_own_with_their_members_and_roles() -> Result<()> {
+    let below = json!([{ "id": "night", "name": "night", "realmRoles": ["guard"] }]);
+    let shop = Shop::with(json!({
+        "organizationsEnabled": true,
+        "groups": [{ "id": "realms", "name": "admins" }],
+        "users": [{ "id": "alice", "username": "alice" }],
+        "organizations": [{
+            "id": "acme", "name": "acme", "groups": [{ "id": "top", "name": "admins", "subGroups": below }],
+            "members": [{ "username": "alice", "groups": ["night", "realms"] }],
+        }],
+    }))
+    .await?;
+    let groups = "/organizations/acme/groups";
+    shop.put(&format!("{groups}/top/members/alice"), None).await?;
+
+    let shop = shop.restored().await?;
+
+    assert!(shop.each("/groups/realms/members", "id").await?.is_empty());
+    assert_eq!(shop.each(&format!("{groups}/top/children"), "id").await?, ["night"]);
+    assert_eq!(shop.each(&format!("{groups}/top/members"), "id").await?, ["alice"]);
+    assert_eq!(shop.each(&format!("{groups}/night/members"), "id").await?, ["alice"]);
+    assert_eq!(shop.each(&format!("{groups}/night/role-mappings/realm"), "name").await?, ["guard"]);
+    Ok(())
+}
