@@ -73,3 +73,19 @@ async fn groups_of_an_organization_stay_its_own_with_their_members_and_roles() -
     assert_eq!(shop.each(&format!("{groups}/night/role-mappings/realm"), "name").await?, ["guard"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn two_groups_of_one_path_keep_their_own_members() -> Result<()> {
+    let shop = Shop::with(json!({
+        "groups": [{ "id": "flat", "name": "c" }, { "name": "a", "subGroups": [{ "id": "deep", "name": "b" }] }],
+        "users": [{ "username": "alice", "groups": ["/c"] }, { "username": "bob", "groups": ["/a/b"] }],
+    }))
+    .await?;
+    shop.put("/groups/flat", Some(json!({ "name": "a/b" }))).await?;
+
+    let shop = shop.restored().await?;
+
+    assert_eq!(shop.each("/groups/flat/members", "username").await?, ["alice"]);
+    assert_eq!(shop.each("/groups/deep/members", "username").await?, ["bob"]);
+    Ok(())
+}

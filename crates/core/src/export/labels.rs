@@ -24,6 +24,8 @@ struct Place<'a> {
     /// Whose tree it is in; none: the realm's.
     organization: Option<&'a str>,
     path: String,
+    /// The path with `~/` for each slash within a name, as Keycloak escapes it.
+    escaped: String,
 }
 
 impl<'a> Labels<'a> {
@@ -47,7 +49,7 @@ impl<'a> Labels<'a> {
                 .collect(),
             flows: parts.flows.iter().map(|flow| (flow.id.as_str(), flow.alias.as_str())).collect(),
             configs: parts.configs.iter().map(|config| (config.id.as_str(), config.alias.as_str())).collect(),
-            groups: places(image),
+            groups: told_apart(places(image)),
             clients,
         }
     }
@@ -88,6 +90,20 @@ impl<'a> Labels<'a> {
     }
 }
 
+/// Escapes the paths that several groups have: a group `a/b` is not the group `b` in `a`.
+fn told_apart<'a>(mut places: HashMap<&'a str, Place<'a>>) -> HashMap<&'a str, Place<'a>> {
+    let mut counts = HashMap::<_, usize>::new();
+    for place in places.values() {
+        *counts.entry((place.organization, place.path.clone())).or_default() += 1;
+    }
+    for place in places.values_mut() {
+        if counts.get(&(place.organization, place.path.clone())) != Some(&1) {
+            place.path.clone_from(&place.escaped);
+        }
+    }
+    places
+}
+
 /// The places of all groups; a group whose parents form a circle has none.
 fn places(image: &RealmImage) -> HashMap<&str, Place<'_>> {
     let groups = &image.parts.groups;
@@ -104,7 +120,9 @@ fn places(image: &RealmImage) -> HashMap<&str, Place<'_>> {
             next = above.and_then(|parent| by_id.get(parent));
         }
         let path = names.iter().rev().fold(String::new(), |path, name| path + "/" + name);
-        Some(Place { organization: above, path })
+        let escaped =
+            names.iter().rev().fold(String::new(), |path, name| path + "/" + &name.replace('/', "~/"));
+        Some(Place { organization: above, path, escaped })
     };
     groups.iter().filter_map(|group| Some((group.id.as_str(), place(group.id.as_str())?))).collect()
 }

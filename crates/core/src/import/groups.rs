@@ -40,6 +40,7 @@ pub(super) fn tree(
         let children = take_list(&mut given, "subGroups", &path)?;
         let roles = take_held(&mut given, names, &path)?;
         let name = text(&given, "name", &path)?.to_owned();
+        let said = given.get("path").and_then(Value::as_str).map(str::to_owned);
         give_id(&mut given);
         lists_in(&mut given, "attributes");
         given.retain(|name, _| !DERIVED.contains(&name.as_str()));
@@ -52,7 +53,9 @@ pub(super) fn tree(
             }
             None => format!("/{name}"),
         };
-        if of.is_none() && names.groups.insert(place.clone(), group.id.clone()).is_some() {
+        // Where a file escapes the slashes in a group's name, its members do so too.
+        let known_as = said.filter(|said| said.replace("~/", "/") == place).unwrap_or_else(|| place.clone());
+        if of.is_none() && names.groups.insert(known_as, group.id.clone()).is_some() {
             return Err(wrong(&path, &format!("the group {place:?} stands here twice")));
         }
         let below = (group.id.clone(), place);
