@@ -89,3 +89,26 @@ async fn two_groups_of_one_path_keep_their_own_members() -> Result<()> {
     assert_eq!(shop.each("/groups/deep/members", "username").await?, ["bob"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn steps_keep_their_own_configurations_of_one_alias() -> Result<()> {
+    let config =
+        |id: &str, alias: &str| json!({ "id": id, "alias": alias, "config": { "condUserRole": id } });
+    let steps = [(1, "one"), (2, "two")].map(|(priority, alias)| {
+        json!({ "authenticator": "conditional-user-role", "authenticatorConfig": alias, "priority": priority })
+    });
+    let shop = Shop::with(json!({
+        "authenticatorConfig": [config("one", "one"), config("two", "two")],
+        "authenticationFlows": [{ "alias": "f", "providerId": "basic-flow", "authenticationExecutions": steps }],
+    }))
+    .await?;
+    shop.put("/authentication/config/two", Some(config("two", "one"))).await?;
+
+    let shop = shop.restored().await?;
+
+    assert_eq!(
+        shop.each("/authentication/flows/f/executions", "authenticationConfig").await?,
+        ["one", "two"]
+    );
+    Ok(())
+}

@@ -1,6 +1,6 @@
 //! The names behind ids: rows refer by id, representations by name.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use keyraft_model::{GroupId, RoleId, ScopeId};
 
@@ -14,7 +14,7 @@ pub(super) struct Labels<'a> {
     roles: HashMap<&'a str, (Option<&'a str>, &'a str)>,
     scopes: HashMap<&'a str, &'a str>,
     flows: HashMap<&'a str, &'a str>,
-    configs: HashMap<&'a str, &'a str>,
+    configs: HashMap<&'a str, String>,
     groups: HashMap<&'a str, Place<'a>>,
 }
 
@@ -48,7 +48,7 @@ impl<'a> Labels<'a> {
                 .map(|scope| (scope.id.as_str(), scope.name.as_str()))
                 .collect(),
             flows: parts.flows.iter().map(|flow| (flow.id.as_str(), flow.alias.as_str())).collect(),
-            configs: parts.configs.iter().map(|config| (config.id.as_str(), config.alias.as_str())).collect(),
+            configs: aliases(image),
             groups: told_apart(places(image)),
             clients,
         }
@@ -71,8 +71,8 @@ impl<'a> Labels<'a> {
         self.flows.get(id).copied()
     }
 
-    pub(super) fn config(&self, id: &str) -> Option<&'a str> {
-        self.configs.get(id).copied()
+    pub(super) fn config(&self, id: &str) -> Option<&str> {
+        self.configs.get(id).map(String::as_str)
     }
 
     /// The path of a group of the realm itself: that of an organization's would be taken for one.
@@ -88,6 +88,16 @@ impl<'a> Labels<'a> {
     pub(super) fn organization_of(&self, id: &GroupId) -> Option<&'a str> {
         self.groups.get(id.as_str())?.organization
     }
+}
+
+/// What steps call their configurations. One whose alias is empty, or taken, goes by its id.
+fn aliases(image: &RealmImage) -> HashMap<&str, String> {
+    let mut taken = HashSet::from([""]);
+    let named = image.parts.configs.iter().map(|config| {
+        let (id, alias) = (config.id.as_str(), config.alias.as_str());
+        (id, if taken.insert(alias) { alias } else { id }.to_owned())
+    });
+    named.collect()
 }
 
 /// Escapes the paths that several groups have: a group `a/b` is not the group `b` in `a`.

@@ -213,6 +213,9 @@ pub(super) fn flows(image: &RealmImage, labels: &Labels<'_>, secrets: Secrets) -
     let mut members = Rest::new();
     members.insert("authenticationFlows".into(), Value::Array(flows));
     let mut configs = image.parts.configs.clone();
+    for config in &mut configs {
+        labels.config(config.id.as_str()).unwrap_or_default().clone_into(&mut config.alias);
+    }
     if secrets == Secrets::Masked {
         for config in &mut configs {
             config.visit_secrets(&mut |_, text| MASKED.clone_into(text));
