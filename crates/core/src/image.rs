@@ -47,6 +47,8 @@ pub struct UserImage {
     pub consents: Vec<Consent>,
     /// A password in clear that an import brought, to be hashed before it is written.
     pub password: Option<Secret>,
+    /// Whether another user has his address too, from a time when the realm allowed that.
+    pub shares_email: bool,
 }
 
 impl RealmImage {
@@ -81,11 +83,14 @@ impl RealmImage {
         }
         let unique_email = !parts.realm.duplicate_emails_allowed;
         for (at, some) in self.users.chunks(AT_ONCE).enumerate() {
-            let some: Vec<_> = some.iter().map(UserImage::as_new).collect();
             if at == 1 {
                 users::more_follow(tx).await?;
             }
-            users::insert_all(tx, realm, &some, unique_email).await?;
+            for alike in some.chunk_by(|a, b| a.shares_email == b.shares_email) {
+                let is_unique = unique_email && !alike.iter().any(|entry| entry.shares_email);
+                let alike: Vec<_> = alike.iter().map(UserImage::as_new).collect();
+                users::insert_all(tx, realm, &alike, is_unique).await?;
+            }
             progress.written(some.len());
         }
         Ok(())

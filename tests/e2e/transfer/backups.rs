@@ -112,3 +112,15 @@ async fn steps_keep_their_own_configurations_of_one_alias() -> Result<()> {
     );
     Ok(())
 }
+
+#[tokio::test]
+async fn people_who_share_an_address_from_earlier_days_come_back() -> Result<()> {
+    let users = ["alice", "bob"].map(|name| json!({ "username": name, "email": "home@x.org" }));
+    let shop = Shop::with(json!({ "duplicateEmailsAllowed": true, "users": users })).await?;
+    shop.put("", Some(json!({ "duplicateEmailsAllowed": false }))).await?;
+
+    let shop = shop.restored().await?;
+
+    assert_eq!(shop.each("/users", "email").await?, ["home@x.org", "home@x.org"]);
+    Ok(())
+}

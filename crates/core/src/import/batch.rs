@@ -52,10 +52,14 @@ impl Batch {
                 (true, IfThere::Refuse) => {
                     return Err(Error::Conflict { what: "realm", name: name.to_owned() });
                 }
-                _ => realms.push(Ok(prepare(hasher, representation, now, progress).await?)),
+                _ => {
+                    let is_export = representation.contains_key("keycloakVersion");
+                    let mut prepared = prepare(hasher, representation, now, progress).await?;
+                    users::check_emails(&mut prepared.image, is_export)?;
+                    realms.push(Ok(prepared));
+                }
             }
         }
-        realms.iter().flatten().try_for_each(|one| users::check_emails(&one.image))?;
         Ok(Self { realms, fresh_master: None, has_first_admin: false, if_there })
     }
 

@@ -63,19 +63,27 @@ pub(super) fn build(
 }
 
 /// Refuses two users of one address by their names; the database would only say that some key is taken.
-pub(super) fn check_emails(image: &RealmImage) -> Result<(), Error> {
+///
+/// In an export they pass with a warning: a realm that forbids shared addresses keeps those that it had before.
+pub(super) fn check_emails(image: &mut RealmImage, is_export: bool) -> Result<(), Error> {
     let realm = &image.parts.realm;
     if realm.duplicate_emails_allowed {
         return Ok(());
     }
     let mut owners = HashMap::new();
-    for User { username, email, .. } in image.users.iter().map(|entry| &entry.user) {
+    for UserImage { user, shares_email, .. } in &mut image.users {
+        let User { username, email, .. } = &*user;
         if let Some(email) = email
             && let Some(other) = owners.insert(email, username)
         {
             let rule =
                 format!("{other:?} and {username:?} share {email:?}, and duplicateEmailsAllowed is off");
-            return Err(wrong(&format!("$.users of the realm {:?}", realm.realm), &rule));
+            let place = format!("$.users of the realm {:?}", realm.realm);
+            if !is_export {
+                return Err(wrong(&place, &rule));
+            }
+            tracing::warn!("{place}: {rule}");
+            *shares_email = true;
         }
     }
     Ok(())
