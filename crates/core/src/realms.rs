@@ -200,7 +200,9 @@ pub fn may_be_name(name: &str) -> Result<(), Error> {
         return Err(invalid("realm", "Realm name cannot be empty"));
     }
     no_reserved("name", name)?;
-    if name.chars().any(char::is_control) || name == "." || name == ".." {
+    // An import refuses these, so a realm that was renamed so would not come back from its backup.
+    let is_unfit = |character: char| character.is_control() || "%\"'<>".contains(character);
+    if name.chars().any(is_unfit) || name == "." || name == ".." {
         return Err(invalid("realm", "Realm name has characters that are not allowed"));
     }
     fits("realm", name, MAX_NAME)

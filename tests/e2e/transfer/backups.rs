@@ -124,3 +124,15 @@ async fn people_who_share_an_address_from_earlier_days_come_back() -> Result<()>
     assert_eq!(shop.each("/users", "email").await?, ["home@x.org", "home@x.org"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn no_realm_is_renamed_to_what_an_import_refuses() -> Result<()> {
+    let shop = Shop::with(json!({})).await?;
+
+    for name in ["o'shop", "100%", "a\"b", "<b>"] {
+        let refused = shop.put("", Some(json!({ "realm": name }))).await.err().context(name)?;
+
+        assert!(refused.to_string().contains("not allowed"), "{refused}");
+    }
+    Ok(())
+}
