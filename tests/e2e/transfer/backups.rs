@@ -136,3 +136,16 @@ async fn no_realm_is_renamed_to_what_an_import_refuses() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn an_export_of_all_realms_names_the_file_of_one_that_is_gone() -> Result<()> {
+    let site = Site::new()?;
+    site.import(&json!({ "realm": "shop" }))?;
+    site.write("out/old-realm.json", &json!({ "realm": "old" }))?;
+
+    let said = site.run("export --dir out")?;
+
+    assert!(said.contains("warning: out/old-realm.json") && !said.contains("warning: out/shop"), "{said}");
+    assert!(site.path("out/old-realm.json").exists());
+    Ok(())
+}

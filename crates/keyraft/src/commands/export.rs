@@ -51,7 +51,11 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
                 dev::make_folder(folder)?;
                 images
                     .iter()
-                    .try_for_each(|image| in_folder(folder, image, options.users, options.users_per_file))
+                    .try_for_each(|image| in_folder(folder, image, options.users, options.users_per_file))?;
+                if options.realm.is_none() {
+                    warn_of_others(folder, &images);
+                }
+                Ok(())
             }
         }
     })
@@ -142,6 +146,19 @@ fn remove_stale(folder: &Path, realm: &str, written: &HashSet<PathBuf>) -> anyho
         }
     }
     Ok(())
+}
+
+/// Names the files of realms that were deleted or renamed since. They stay: each may be its realm's last backup.
+fn warn_of_others(folder: &Path, images: &[RealmImage]) {
+    for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
+        let realm = path.file_name().and_then(|name| name.to_str()?.strip_suffix("-realm.json"));
+        if realm.is_some_and(|realm| images.iter().all(|image| image.parts.realm.realm != realm)) {
+            complain(&format!(
+                "warning: {} is of no realm here, yet an import of the folder would read it",
+                path.display()
+            ));
+        }
+    }
 }
 
 /// An empty file that its owner alone can read.
