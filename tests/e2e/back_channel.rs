@@ -101,3 +101,35 @@ async fn applications_that_hang_keep_no_other_waiting() -> Result<()> {
     assert_eq!(told(&ear, 1).await?, ["shop"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn an_application_that_hangs_takes_little_room_however_much_it_is_to_be_told() -> Result<()> {
+    const SESSIONS: usize = 80;
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("hanging", json!({})).await?;
+    let (ear, silent) =
+        (App::start(&realm, "ear", json!({})).await?, std::net::TcpListener::bind("127.0.0.1:0")?);
+    let other =
+        Shop::open_with(&realm, "shop", heard_by(&ear)).await?.sign_in(&realm.person("bob").await?).await?;
+    let hangs = json!({ "attributes": {
+        "backchannel.logout.url": format!("http://{}/", silent.local_addr()?),
+        "client_credentials.use_refresh_token": "true",
+    } });
+    let hangs = Shop::open_with(&realm, "silent", hangs).await?;
+    for _ in 0..SESSIONS {
+        hangs.token(&[("grant_type", "client_credentials")]).await?.text("refresh_token")?;
+    }
+    let account = keyraft.read(&realm.path(&format!("/clients/{}/service-account-user", hangs.uuid))).await?;
+    let account = account["id"].as_str().unwrap_or_default();
+
+    keyraft.admin(Method::POST, &realm.path(&format!("/users/{account}/logout")), None).await?;
+    keyraft
+        .admin(Method::DELETE, &realm.path(&format!("/sessions/{}", other.text("session_state")?)), None)
+        .await?;
+
+    assert_eq!(told(&ear, 1).await?, ["shop"]);
+    silent.set_nonblocking(true)?;
+    let begun = silent.incoming().map_while(Result::ok).count();
+    assert!((1..SESSIONS / 2).contains(&begun), "{begun} posts were begun before the other was told");
+    Ok(())
+}

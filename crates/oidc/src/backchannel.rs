@@ -4,7 +4,9 @@
 //! whoever signs out does not wait for strangers' servers, and a node that stops in between loses nothing. A delivery
 //! happens at least once and is tried again with growing pauses; after the first success it stops.
 
-use std::{collections::BTreeSet, time::Duration};
+mod lanes;
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, future::BoxFuture};
 use keyraft_cluster::{
@@ -18,6 +20,7 @@ use keyraft_wire::oauth::redirect_uri;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 use tokio::task::JoinSet;
 
+use self::lanes::Lanes;
 use crate::mappers::subject;
 use crate::tokens::{Use, sign};
 
@@ -26,7 +29,7 @@ const LIFESPAN: DurationMs = DurationMs::from_secs(120);
 /// How often it is looked whether there is somebody to tell; where a session was ended it is looked at once.
 const EVERY: Duration = Duration::from_secs(1);
 /// Notices that are being delivered at the same time.
-const AT_ONCE: usize = 64;
+const AT_ONCE: usize = 256;
 /// Applications of one notice that are told at the same time. With a deadline of 5 s each, they are through in time.
 const POSTS: usize = 8;
 /// How long new notices wait while only slow ones are being delivered.
@@ -193,9 +196,9 @@ fn address(client: &ClientView) -> Option<String> {
 
 /// One round of the job. No notice waits for the end of another: an application that hangs keeps only its own waiting.
 async fn deliver(core: Core) -> Result<(), Error> {
-    let mut telling = JoinSet::new();
+    let (mut telling, lanes) = (JoinSet::new(), Arc::default());
     loop {
-        let begun = begin(&core, &mut telling).await;
+        let begun = begin(&core, &lanes, &mut telling).await;
         if telling.is_empty() {
             return begun;
         }
@@ -208,7 +211,7 @@ async fn deliver(core: Core) -> Result<(), Error> {
 }
 
 /// Begins to deliver what is due, as far as there is room.
-async fn begin(core: &Core, telling: &mut JoinSet<(u64, Settled)>) -> Result<(), Error> {
+async fn begin(core: &Core, lanes: &Arc<Lanes>, telling: &mut JoinSet<(u64, Settled)>) -> Result<(), Error> {
     let Ok(room @ 1..) = u32::try_from(AT_ONCE.saturating_sub(telling.len())) else { return Ok(()) };
     let notices = core.sessions.take_notices(room, HELD).await?;
     if notices.is_empty() {
@@ -216,14 +219,14 @@ async fn begin(core: &Core, telling: &mut JoinSet<(u64, Settled)>) -> Result<(),
     }
     let now = core.sessions.view().await?.now();
     for notice in notices {
-        let core = core.clone();
-        telling.spawn(async move { (notice.id, tell_all(&core, &notice, now).await) });
+        let (core, lanes) = (core.clone(), Arc::clone(lanes));
+        telling.spawn(async move { (notice.id, tell_all(&core, &lanes, &notice, now).await) });
     }
     Ok(())
 }
 
 /// Tells the applications of one notice, and says who is left.
-async fn tell_all(core: &Core, notice: &Notice, now: UnixMs) -> Settled {
+async fn tell_all(core: &Core, lanes: &Lanes, notice: &Notice, now: UnixMs) -> Settled {
     let realm = match core.realm_by_id(&notice.realm).await {
         Ok(Some(realm)) => realm,
         Ok(None) => return Settled::GivenUp,
@@ -235,7 +238,10 @@ async fn tell_all(core: &Core, notice: &Notice, now: UnixMs) -> Settled {
     let realm = &*realm;
     let posts = futures::stream::iter(notice.clients.clone()).map(|id| async move {
         let told = match core.client_by_id(realm, &id).await {
-            Ok(Some(client)) => tell(core, realm, &client, notice, now).await,
+            Ok(Some(client)) => {
+                let posted = lanes.in_turn(&id, tell(core, realm, &client, notice, now)).await;
+                posted.unwrap_or_else(|silent| Err(Error::Unavailable(Box::new(silent))))
+            }
             // Deleted meanwhile.
             Ok(None) => Ok(()),
             Err(error) => Err(error),

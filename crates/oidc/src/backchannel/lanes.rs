@@ -1,0 +1,133 @@
+//! Room for posts, application by application.
+//!
+//! An application that takes connections and never answers holds each post for its whole deadline. Where its people sign
+//! out faster than that, its notices would soon be all that is being delivered. So each application has a few posts under
+//! way at most, and behind one that has fallen silent nobody queues.
+
+use std::{
+    collections::HashMap,
+    pin::pin,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use keyraft_model::ClientUuid;
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::{Instant, timeout_at},
+};
+
+/// Posts that one application has under way at most.
+const WIDTH: usize = 16;
+/// An application that has taken no post for so long is not waited for.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// The lanes of all applications that one round of deliveries has met.
+#[derive(Debug, Default)]
+pub(super) struct Lanes(Mutex<HashMap<ClientUuid, Arc<Lane>>>);
+
+/// Nothing was posted: the application has all the posts that it may have, and takes none of them.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("earlier posts to the application are not answered")]
+pub(super) struct Silent;
+
+#[derive(Debug)]
+struct Lane {
+    room: Semaphore,
+    /// When the first post began since the last that was taken.
+    silent_since: Mutex<Option<Instant>>,
+}
+
+impl Lanes {
+    /// Carries out `post` when it is its turn at that client.
+    pub(super) async fn in_turn<E>(
+        &self,
+        client: &ClientUuid,
+        post: impl Future<Output = Result<(), E>>,
+    ) -> Result<Result<(), E>, Silent> {
+        let new = || Arc::new(Lane { room: Semaphore::new(WIDTH), silent_since: Mutex::new(None) });
+        let lane = Arc::clone(locked(&self.0).entry(client.clone()).or_insert_with(new));
+        let _turn = lane.enter().await?;
+        locked(&lane.silent_since).get_or_insert_with(Instant::now);
+        let posted = post.await;
+        if posted.is_ok() {
+            *locked(&lane.silent_since) = None;
+        }
+        Ok(posted)
+    }
+}
+
+impl Lane {
+    async fn enter(&self) -> Result<SemaphorePermit<'_>, Silent> {
+        let mut turn = pin!(self.room.acquire());
+        loop {
+            if let Ok(turn) = timeout_at(self.patient_until(), &mut turn).await {
+                return Ok(turn.expect("nobody closes it"));
+            }
+            if self.patient_until() <= Instant::now() {
+                return Err(Silent);
+            }
+        }
+    }
+
+    fn patient_until(&self) -> Instant {
+        locked(&self.silent_since).unwrap_or_else(Instant::now) + PATIENCE
+    }
+}
+
+fn locked<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
+    value.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::future::join_all;
+
+    use super::*;
+
+    const DEADLINE: Duration = Duration::from_secs(5);
+
+    /// Posts `count` times at once to an application that needs `takes` for each, and says how many were put off, and when
+    /// the last of those was.
+    async fn put_off(lanes: &Lanes, client: &str, count: usize, takes: Duration) -> (usize, Duration) {
+        let (client, began) = (ClientUuid::from(client), Instant::now());
+        let post = || async {
+            tokio::time::sleep(takes).await;
+            if takes < DEADLINE { Ok(()) } else { Err(()) }
+        };
+        let one = |_| async { lanes.in_turn(&client, post()).await.err().map(|Silent| began.elapsed()) };
+        let put_off: Vec<_> = join_all((0..count).map(one)).await.into_iter().flatten().collect();
+        (put_off.len(), put_off.into_iter().max().unwrap_or_default())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_application_that_answers_gets_all_posts_however_many_wait() {
+        let lanes = Lanes::default();
+
+        assert_eq!(put_off(&lanes, "shop", 256, PATIENCE / 2).await.0, 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_one_is_waited_for_once_and_keeps_no_other_from_its_posts() {
+        let lanes = Lanes::default();
+
+        let (first, other) = tokio::join!(
+            put_off(&lanes, "silent", 100, DEADLINE),
+            put_off(&lanes, "shop", 100, PATIENCE / 2)
+        );
+        let second = put_off(&lanes, "silent", 100, DEADLINE).await;
+
+        assert_eq!((first, other.0), ((100 - WIDTH, PATIENCE), 0));
+        assert_eq!(second, (100 - WIDTH, Duration::ZERO));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_that_answers_again_is_waited_for_again() {
+        let lanes = Lanes::default();
+        put_off(&lanes, "shop", 1, DEADLINE).await;
+
+        put_off(&lanes, "shop", 1, PATIENCE / 2).await;
+
+        assert_eq!(put_off(&lanes, "shop", 100, PATIENCE / 2).await.0, 0);
+    }
+}
