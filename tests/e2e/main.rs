@@ -61,6 +61,7 @@ mod registering;
 mod registration;
 mod request_ids;
 mod sameness;
+mod service_accounts;
 mod shop;
 mod sign_out;
 mod stale;

@@ -80,6 +80,10 @@ pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
     if password.trim().is_empty() {
         return Err(Error::plain("Empty password not allowed"));
     }
+    if record.user.service_account_client.is_some() {
+        let sentence = "You can not manage credentials for this user";
+        return Err(Error::Described(StatusCode::BAD_REQUEST, sentence, sentence.to_owned()));
+    }
     let temporary = given.get("temporary").and_then(Value::as_bool).unwrap_or(false);
     let new = NewPassword { password: Secret::new(password), temporary };
     cx.core.reset_password(&cx.realm, &record, new, &cx.authority, &cx.ip()).await?;

@@ -159,9 +159,16 @@ impl Core {
     /// The user whom a person means who types `name`: by user name, or by e-mail address where the realm
     /// allows that. Letter case does not count.
     ///
+    /// Never a service account: its roles are its client's, and no password or mailbox of a person opens them.
+    ///
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn find_user(&self, realm: &RealmView, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
+        let named = self.named_user(realm, name).await?;
+        Ok(named.filter(|named| named.user.service_account_client.is_none()))
+    }
+
+    async fn named_user(&self, realm: &RealmView, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
         let (of, name) = (&realm.realm.id, text::lower(name.trim()));
         if is_nobodys(&name) {
             return Ok(None);

@@ -1,0 +1,64 @@
+//! A service account is its client's, and no person.
+
+use anyhow::{Context as _, Result};
+use http::Method;
+use keyraft_harness::{Agent, Person};
+use serde_json::json;
+
+use crate::{
+    keyraft,
+    shop::{REDIRECT, SECRET, Shop, reply},
+};
+
+/// The path of a client's service account in the admin API.
+async fn account_of(shop: &Shop<'_>) -> Result<String> {
+    let path = shop.realm.path(&format!("/clients/{}/service-account-user", shop.uuid));
+    let account = shop.realm.keyraft().read(&path).await?;
+    Ok(shop.realm.path(&format!("/users/{}", account["id"].as_str().context("no id")?)))
+}
+
+#[tokio::test]
+async fn it_is_given_no_password() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("accounts", json!({})).await?;
+    let account = account_of(&Shop::open(&realm, "shop").await?).await?;
+    let password = json!({ "type": "password", "value": "mine now" });
+
+    let reset = keyraft.http().put(format!("{}{account}/reset-password", keyraft.url())).json(&password);
+    let reset = reply(reset.bearer_auth(keyraft.token().await?)).await?;
+    keyraft.admin(Method::PUT, &account, Some(json!({ "credentials": [password] }))).await?;
+
+    assert_eq!(reset.refusal(), (400, "You can not manage credentials for this user"));
+    assert_eq!(keyraft.read(&format!("{account}/credentials")).await?, json!([]));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_password_that_an_import_brought_for_it_signs_nobody_in() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let (name, password) = ("service-account-shop", "mine now");
+    let contents = json!({
+        "clients": [{
+            "clientId": "shop", "secret": SECRET, "redirectUris": [REDIRECT],
+            "serviceAccountsEnabled": true, "directAccessGrantsEnabled": true,
+        }],
+        "users": [{
+            "username": name, "serviceAccountClientId": "shop", "enabled": true,
+            "email": "shop@example.com", "firstName": "Shop", "lastName": "Example",
+            "credentials": [{ "type": "password", "value": password }],
+        }],
+    });
+    let realm = keyraft.realm("accounts", contents).await?;
+    let shop = Shop { realm: &realm, client_id: "shop".to_owned(), uuid: String::new() };
+    let (id, otp_secret) = (String::new(), String::new());
+    let account = Person { id, name: name.to_owned(), password: password.to_owned(), otp_secret };
+
+    let granted =
+        shop.token(&[("grant_type", "password"), ("username", name), ("password", password)]).await?;
+    let in_browser = shop.code(&mut Agent::new(&keyraft), &account).await;
+
+    assert_eq!(granted.refusal(), (400, "invalid_grant"));
+    assert!(in_browser.is_err(), "{in_browser:?}");
+    assert_eq!(shop.token(&[("grant_type", "client_credentials")]).await?.status, 200);
+    Ok(())
+}
