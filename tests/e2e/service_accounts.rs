@@ -62,3 +62,27 @@ async fn a_password_that_an_import_brought_for_it_signs_nobody_in() -> Result<()
     assert_eq!(shop.token(&[("grant_type", "client_credentials")]).await?.status, 200);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_client_hears_that_it_is_disabled_or_gone_and_an_update_brings_it_back() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("accounts", json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let (account, client) = (account_of(&shop).await?, realm.path(&format!("/clients/{}", shop.uuid)));
+    let ask = async || shop.token(&[("grant_type", "client_credentials")]).await;
+
+    keyraft.admin(Method::PUT, &account, Some(json!({ "enabled": false }))).await?;
+    let disabled = ask().await?;
+    keyraft.admin(Method::DELETE, &account, None).await?;
+    let gone = ask().await?;
+    keyraft.admin(Method::PUT, &client, Some(keyraft.read(&client).await?)).await?;
+
+    assert_eq!([disabled.refusal(), gone.refusal()], [(401, "invalid_request"); 2]);
+    assert_eq!(disabled.text("error_description")?, "User 'service-account-shop' disabled");
+    assert_eq!(
+        gone.text("error_description")?,
+        "The associated service account for the client does not exist"
+    );
+    assert_eq!(ask().await?.status, 200);
+    Ok(())
+}

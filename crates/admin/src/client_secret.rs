@@ -51,11 +51,13 @@ pub(crate) async fn drop_rotated(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn service_account(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let client = &view.client;
-    let account = cx.core.service_account(&cx.realm, &client.id).await?;
-    let Some(account) = account.filter(|_| client.service_accounts_enabled) else {
+    if !client.service_accounts_enabled {
         let sentence = format!("Service account not enabled for the client '{}'", client.client_id);
         return Err(Error::plain(sentence));
-    };
+    }
+    let gone =
+        || Error::plain("The client's service account was deleted: update the client to make a new one");
+    let account = cx.core.service_account(&cx.realm, &client.id).await?.ok_or_else(gone)?;
     let profile = cx.realm.profile();
     Ok(Reply::Json(representation::user(&account.user, profile, Some(false)).into()))
 }

@@ -114,6 +114,10 @@ pub enum GrantError {
     PublicServiceAccount,
     #[error("Client not enabled to retrieve service account")]
     ServiceAccountOff,
+    #[error("The associated service account for the client does not exist")]
+    ServiceAccountGone,
+    #[error("User '{0}' disabled")]
+    ServiceAccountDisabled(String),
     #[error("Client not allowed OAuth 2.0 Device Authorization Grant")]
     DeviceGrantOff,
     #[error("Missing parameter: device_code")]
@@ -156,6 +160,8 @@ impl GrantError {
             | Self::CodeOfOtherKey
             | Self::RefreshTokenMissing
             | Self::UsernameMissing
+            | Self::ServiceAccountGone
+            | Self::ServiceAccountDisabled(_)
             | Self::DeviceCodeMissing => ErrorCode::InvalidRequest,
             Self::DeviceCodeExpired => ErrorCode::ExpiredToken,
             Self::DevicePending => ErrorCode::AuthorizationPending,
@@ -201,9 +207,11 @@ impl GrantError {
             Self::Failure(error) => return Refusal::failure(error),
         };
         let status = match self {
-            Self::UsernameMissing | Self::PublicServiceAccount | Self::ServiceAccountOff => {
-                StatusCode::UNAUTHORIZED
-            }
+            Self::UsernameMissing
+            | Self::PublicServiceAccount
+            | Self::ServiceAccountOff
+            | Self::ServiceAccountGone
+            | Self::ServiceAccountDisabled(_) => StatusCode::UNAUTHORIZED,
             _ => StatusCode::BAD_REQUEST,
         };
         Refusal::new(status, code, self.to_string())

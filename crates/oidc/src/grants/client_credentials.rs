@@ -27,7 +27,10 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     }
     let scopes = request.requested_scopes()?;
     let user = request.oidc.service_account(&request.asked.realm, &client.id).await?;
-    let user = user.filter(|user| user.user.enabled).ok_or(GrantError::UserDisabled)?;
+    let user = user.ok_or(GrantError::ServiceAccountGone)?;
+    if !user.user.enabled {
+        return Err(GrantError::ServiceAccountDisabled(user.user.username.clone()));
+    }
     let ip = request.asked.ip();
     let notes: Notes = [
         (notes::CLIENT_ID.to_owned(), client.client_id.clone()),

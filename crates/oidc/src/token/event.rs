@@ -237,11 +237,14 @@ fn word(error: &TokenError, knows_user: bool) -> String {
         GrantError::DevicePending => "authorization_pending",
         GrantError::DeviceTooFast => "slow_down",
         GrantError::DeviceDenied => "access_denied",
-        GrantError::UserDisabled | GrantError::AccountDisabled | GrantError::CredentialsOfDisabled => {
-            "user_disabled"
-        }
+        GrantError::UserDisabled
+        | GrantError::ServiceAccountDisabled(_)
+        | GrantError::AccountDisabled
+        | GrantError::CredentialsOfDisabled => "user_disabled",
         GrantError::Credentials if knows_user => "invalid_user_credentials",
-        GrantError::UsernameMissing | GrantError::Credentials => "user_not_found",
+        GrantError::UsernameMissing | GrantError::Credentials | GrantError::ServiceAccountGone => {
+            "user_not_found"
+        }
         GrantError::AccountIncomplete | GrantError::ActionNotBuilt(_) => "resolve_required_actions",
         GrantError::ConsentRequired => "consent_denied",
         GrantError::PublicServiceAccount | GrantError::ServiceAccountOff => "invalid_client",
