@@ -86,3 +86,17 @@ async fn a_client_hears_that_it_is_disabled_or_gone_and_an_update_brings_it_back
     assert_eq!(ask().await?.status, 200);
     Ok(())
 }
+
+#[tokio::test]
+async fn its_token_lasts_no_longer_than_a_session_may() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let settings = json!({ "accessTokenLifespan": 86_400, "ssoSessionMaxLifespan": 3_600 });
+    let realm = keyraft.realm("accounts", settings).await?;
+    let brief = json!({ "attributes": { "client.session.max.lifespan": "200" } });
+
+    for (name, settings, lasts) in [("shop", json!({}), 3_600), ("brief", brief, 200)] {
+        let shop = Shop::open_with(&realm, name, settings).await?;
+        assert_eq!(shop.token(&[("grant_type", "client_credentials")]).await?.body["expires_in"], lasts);
+    }
+    Ok(())
+}

@@ -108,7 +108,13 @@ fn capped(
     session: Option<(&UserSession, &ClientSession)>,
     now: UnixMs,
 ) -> UnixMs {
-    let left = session.and_then(|(session, held)| hard_end(realm, client, session, held));
+    let left = if let Some((session, held)) = session {
+        hard_end(realm, client, session, held)
+    } else {
+        // A token without a session lasts no longer than one that began with it.
+        let maxima = [of_session(realm, Kind::Online, false), of_client_session(realm, client, Kind::Online)];
+        maxima.into_iter().filter_map(|limits| limits.max).min().map(|max| now.plus(max))
+    };
     // Keycloak: -1 means "as long as a session in a browser may last".
     let longest = realm.session_max(session.is_some_and(|(session, _)| session.remember_me));
     let end = now.plus(if lifespan < 0 { longest } else { DurationMs::from_secs(lifespan) });
