@@ -8,6 +8,7 @@
 
 mod account;
 mod actions;
+mod addresses;
 mod admin;
 mod apply;
 mod authority;

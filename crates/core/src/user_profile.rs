@@ -35,7 +35,8 @@ pub struct UserProfile {
     /// Whether the realm speaks several languages: then everybody has a [`LOCALE`], otherwise nobody.
     #[serde(skip)]
     pub internationalized: bool,
-    /// Whether `UPDATE_EMAIL` is switched on: then no edit of his profile changes a person's address.
+    /// Whether no edit of his profile changes a person's address: `UPDATE_EMAIL` is switched on, or the address is a user
+    /// name that may not be edited.
     #[serde(skip)]
     pub guards_email: bool,
 }
@@ -326,7 +327,8 @@ impl UserProfile {
             let guarded = changed && self.unmanaged_attribute_policy.is_some() && is_read_only(name);
             return guarded.then(|| Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![]));
         }
-        let by_email = name == "username" && change.email_as_username;
+        let by_email = change.email_as_username
+            && (name == "username" || (name == "email" && !change.username_editable));
         (changed && change.stored.is_some() && !by_email)
             .then(|| Fault::new(name, "error-user-attribute-read-only", vec![]))
     }

@@ -367,7 +367,7 @@ async fn judged(
     let stored = user_profile::values_of(&record.user);
     let attributes = given_attributes(given, Some(&stored));
     names::are_free(on, realm, &attributes, Some(&record.user.id)).await?;
-    let values = check(realm, &attributes, Some(&stored))?;
+    let values = check(realm, &attributes, Some((&record.user, &stored)))?;
     let takes_over = ["username", "email"].iter().any(|name| values.get(*name) != stored.get(*name));
     if takes_over && !by.covers_user(realm, record) {
         return Err(Error::Denied("the user has more authority than the caller"));
@@ -393,14 +393,17 @@ fn change(user: &mut User, values: MultiAttributes, given: &Rest, actions: Optio
 fn check(
     realm: &RealmView,
     given: &MultiAttributes,
-    stored: Option<&MultiAttributes>,
+    stored: Option<(&User, &MultiAttributes)>,
 ) -> Result<MultiAttributes, Error> {
+    let is_person = stored.is_none_or(|(user, _)| user.service_account_client.is_none());
+    let email_as_username = realm.realm.registration_email_as_username && is_person;
     let change = Change {
         editor: Editor::Admin,
-        stored,
+        stored: stored.map(|(_, values)| values),
         given,
-        username_editable: realm.realm.edit_username_allowed,
-        email_as_username: realm.realm.registration_email_as_username,
+        // The name goes with the address, or the old address would go on signing in.
+        username_editable: realm.realm.edit_username_allowed || email_as_username,
+        email_as_username,
         scopes: &[],
     };
     realm.profile().check(&change).map_err(Error::Profile)

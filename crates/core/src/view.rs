@@ -87,8 +87,13 @@ impl RealmView {
         self.profile.get_or_init(|| {
             let mut profile = UserProfile::of(&self.components);
             profile.internationalized = self.realm.internationalization_enabled;
-            profile.guards_email =
-                self.required_actions.iter().any(|action| action.enabled && action.alias == "UPDATE_EMAIL");
+            let is_fixed_name =
+                self.realm.registration_email_as_username && !self.realm.edit_username_allowed;
+            profile.guards_email = is_fixed_name
+                || self
+                    .required_actions
+                    .iter()
+                    .any(|action| action.enabled && action.alias == "UPDATE_EMAIL");
             profile
         })
     }

@@ -1,0 +1,48 @@
+//! Realms in which a person's e-mail address is his user name.
+
+use anyhow::Result;
+use http::Method;
+use serde_json::json;
+
+use crate::{account::Asker, keyraft, shop::Shop};
+
+const OLD: &str = "alice@example.com";
+const NEW: &str = "new@example.com";
+
+#[tokio::test]
+async fn the_name_follows_the_address_that_an_administrator_changes() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("addresses", json!({ "registrationEmailAsUsername": true })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let path = realm.path(&format!("/users/{}", alice.id));
+
+    let moved = json!({ "email": NEW, "firstName": "Alice", "lastName": "Example" });
+    keyraft.admin(Method::PUT, &path, Some(moved)).await?;
+
+    assert_eq!(keyraft.read(&path).await?["username"], NEW);
+    for (name, status) in [(OLD, 400), (NEW, 200)] {
+        let form = [("grant_type", "password"), ("username", name), ("password", &alice.password)];
+        assert_eq!(shop.token(&form).await?.status, status, "{name}");
+    }
+    realm.create("/users", json!({ "email": OLD })).await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_person_changes_both_where_he_may_change_his_name_and_else_neither() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("addresses", json!({ "registrationEmailAsUsername": true })).await?;
+    let (shop, mut alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    OLD.clone_into(&mut alice.name);
+    let asker = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
+    let moved = json!({ "username": OLD, "email": NEW, "firstName": "Alice", "lastName": "Example" });
+
+    for (may, stays) in [(false, OLD), (true, NEW)] {
+        realm.change(json!({ "editUsernameAllowed": may })).await?;
+        asker.ask(Method::POST, "", Some(moved.clone())).await?;
+
+        let user = keyraft.read(&realm.path(&format!("/users/{}", alice.id))).await?;
+        assert_eq!([&user["username"], &user["email"]], [stays; 2]);
+    }
+    Ok(())
+}
