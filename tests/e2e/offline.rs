@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::{
     keyraft,
-    shop::{Shop, parameter},
+    shop::{Shop, claims, parameter},
 };
 
 async fn code(shop: &Shop<'_>, agent: &mut Agent, person: &Person) -> Result<String> {
@@ -114,5 +114,31 @@ async fn what_an_administrator_takes_back_counts_for_codes_and_introspection() -
         "Client not allowed to exchange code"
     );
     assert!(!shop.is_active(tokens.text("access_token")?).await?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_realm_with_scopes_of_its_own_has_offline_access_and_the_others_if_it_asks() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let own = json!([{ "name": "mine", "protocol": "openid-connect" }]);
+    for (asks, scopes, default) in [("false", 2, 1), ("true", 16, 10)] {
+        let contents = json!({
+            "clientScopes": own, "defaultDefaultClientScopes": ["mine"],
+            "attributes": { "CreateDefaultClientScopes": asks },
+        });
+        let realm = keyraft.realm(&format!("scopes-{asks}"), contents).await?;
+        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+
+        let tokens = shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &alice).await?).await?;
+
+        assert_eq!(claims(tokens.text("refresh_token")?)?["typ"], "Offline");
+        for (path, count) in [("/client-scopes", scopes), ("/default-default-client-scopes", default)] {
+            assert_eq!(
+                keyraft.read(&realm.path(path)).await?.as_array().map(Vec::len),
+                Some(count),
+                "{path}"
+            );
+        }
+    }
     Ok(())
 }

@@ -143,17 +143,40 @@ fn complete_settings(given: &mut Representation) {
     given.entry("enabled").or_insert(json!(false));
 }
 
+/// The attribute by which a representation with client scopes of its own asks for the built-in ones too.
+const WITH_BUILT_IN_SCOPES: &str = "CreateDefaultClientScopes";
+/// The realm's lists of the scopes that new clients get.
+const SCOPE_LISTS: [&str; 2] = ["defaultDefaultClientScopes", "defaultOptionalClientScopes"];
+/// The scope that no realm is without, and the role that it takes.
+const OFFLINE_ACCESS: &str = "offline_access";
+
+/// Adds the built-in scopes that are due, each to the realm's list in which it belongs.
 fn complete_scopes(given: &mut Representation) {
-    if !is_missing(given, "clientScopes") {
-        for list in ["defaultDefaultClientScopes", "defaultOptionalClientScopes"] {
-            given.entry(list).or_insert_with(|| json!([]));
+    let attributes = given.get_mut("attributes").and_then(Value::as_object_mut);
+    let asked = attributes.and_then(|attributes| attributes.shift_remove(WITH_BUILT_IN_SCOPES));
+    let wants_all = asked.is_some_and(|asked| asked == "true" || asked == true)
+        || !given.get("clientScopes").is_some_and(Value::is_array);
+    let (own, mut added) = (list(given, "clientScopes"), Vec::new());
+    for scope in CLIENT_SCOPES.as_array().into_iter().flatten() {
+        let name = &scope["name"];
+        if (wants_all || name == OFFLINE_ACCESS) && own.iter().all(|own| own["name"] != *name) {
+            own.push(scope.clone());
+            added.push(name);
         }
-        return;
     }
-    given.insert("clientScopes".into(), CLIENT_SCOPES.clone());
-    let mappings = list(given, "scopeMappings");
-    if !mappings.iter().any(|entry| entry["clientScope"] == "offline_access") {
-        mappings.push(json!({"clientScope": "offline_access", "roles": ["offline_access"]}));
+    for name in SCOPE_LISTS {
+        // What is no list is refused where it is read.
+        let Value::Array(names) = given.entry(name).or_insert_with(|| json!([])) else { continue };
+        names.retain(|name| !added.contains(&name));
+        names.extend(
+            SETTINGS[name].as_array().into_iter().flatten().filter(|name| added.contains(name)).cloned(),
+        );
+    }
+    if added.iter().any(|name| *name == OFFLINE_ACCESS) {
+        let mappings = list(given, "scopeMappings");
+        if !mappings.iter().any(|entry| entry["clientScope"] == OFFLINE_ACCESS) {
+            mappings.push(json!({"clientScope": OFFLINE_ACCESS, "roles": [OFFLINE_ACCESS]}));
+        }
     }
 }
 
@@ -169,7 +192,7 @@ fn complete_roles(given: &mut Representation, name: &str) {
             roles.push(json!({"name": name, "description": description, "attributes": {}}));
         }
     };
-    add("offline_access", "${role_offline-access}");
+    add(OFFLINE_ACCESS, "${role_offline-access}");
     add("uma_authorization", "${role_uma_authorization}");
     add(&default, "${role_default-roles}");
     if has_default {
@@ -185,7 +208,7 @@ fn complete_roles(given: &mut Representation, name: &str) {
     let role = realm_roles(given).iter_mut().find(|role| role["name"] == default);
     if let Some(Value::Object(role)) = role {
         role.entry("composites").or_insert_with(|| {
-            let mut realm = vec![json!("offline_access"), json!("uma_authorization")];
+            let mut realm = vec![json!(OFFLINE_ACCESS), json!("uma_authorization")];
             realm.extend(legacy);
             json!({"realm": realm, "client": {"account": ["view-profile", "manage-account"]}})
         });
