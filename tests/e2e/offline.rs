@@ -142,3 +142,21 @@ async fn a_realm_with_scopes_of_its_own_has_offline_access_and_the_others_if_it_
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_client_without_refresh_tokens_is_left_no_offline_session() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("unused", json!({})).await?;
+    let shop =
+        Shop::open_with(&realm, "shop", json!({ "attributes": { "use.refresh.tokens": "false" } })).await?;
+    let alice = realm.person("alice").await?;
+
+    shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &alice).await?).await?.text("access_token")?;
+    let who = [("username", "alice"), ("password", alice.password.as_str())];
+    shop.token(&[who, [("grant_type", "password"), ("scope", "offline_access")]].concat())
+        .await?
+        .text("access_token")?;
+
+    assert_eq!(keyraft.read(&realm.path(&format!("/users/{}/consents", alice.id))).await?, json!([]));
+    Ok(())
+}

@@ -14,7 +14,7 @@ use super::{GrantError, Redemption};
 use crate::acr;
 use crate::direct_grant::{self, Proven};
 use crate::notes;
-use crate::tokens::issue::Authorization;
+use crate::tokens::issue::{Authorization, uses_refresh_tokens};
 
 /// Redeems it: each time a session of its own.
 ///
@@ -48,7 +48,8 @@ async fn sign_in(request: Redemption<'_>, attempt: &mut RightAttempt) -> Result<
     }
     let scope = scopes.all();
     // An offline session alone, as in Keycloak: no browser stands behind another one.
-    let kind = if scopes.is_offline() { Kind::Offline } else { Kind::Online };
+    let is_offline = scopes.is_offline() && uses_refresh_tokens(request.client);
+    let kind = if is_offline { Kind::Offline } else { Kind::Online };
     let step = SessionStep::Start(new_session(&request, &proven, &scope, kind), kind);
     let (session, now) = match request.oidc.core.sessions.sign_in(&request.asked.realm, step, attempt).await?
     {

@@ -9,13 +9,16 @@ use keyraft_model::{UnixMs, UserId};
 use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{GrantError, Redemption};
-use crate::tokens::{GrantedScopes, issue::Authorization};
+use crate::tokens::{
+    GrantedScopes,
+    issue::{Authorization, uses_refresh_tokens},
+};
 
 /// A user who is enabled, and a scope that he may give.
 pub(super) struct Permit {
     user: Arc<UserRecord>,
     scope: String,
-    /// Where the scope has `offline_access`.
+    /// Where the scope has `offline_access`, and a token will stand for it.
     pub(super) offline: Option<OfflineGrant>,
 }
 
@@ -29,7 +32,7 @@ impl Permit {
         let (realm, user) = (&request.asked.realm, request.enabled_user(user).await?);
         let granted = GrantedScopes::of(realm, request.client, Some(&scope));
         check_consent(request, &user, &granted).await?;
-        let offline = granted.is_offline().then(|| OfflineGrant {
+        let offline = (granted.is_offline() && uses_refresh_tokens(request.client)).then(|| OfflineGrant {
             session_limits: limits::of_session(&realm.realm, Kind::Offline, false),
             client_limits: limits::of_client_session(&realm.realm, &request.client.client, Kind::Offline),
             scope: scope.clone(),

@@ -258,6 +258,11 @@ pub(super) async fn signing_realm(
     Ok(realm)
 }
 
+/// Whether a client gets refresh tokens for people. Without them nothing could ever use an offline session.
+pub fn uses_refresh_tokens(client: &ClientView) -> bool {
+    client.client.attribute("use.refresh.tokens").is_none_or(|text| text == "true")
+}
+
 /// The latest of the times before which tokens count for nothing.
 pub fn not_before(realm: &RealmView, client: &ClientView, user: &UserRecord) -> i64 {
     realm.realm.not_before.max(client.client.not_before).max(user.user.not_before)
@@ -375,9 +380,7 @@ impl<'a> Maker<'a> {
             GrantType::AuthorizationCode
             | GrantType::Password
             | GrantType::RefreshToken
-            | GrantType::DeviceCode => {
-                client.attribute("use.refresh.tokens").is_none_or(|text| text == "true")
-            }
+            | GrantType::DeviceCode => uses_refresh_tokens(self.client),
         }
     }
 }
