@@ -5,7 +5,10 @@ use keyraft_harness::{Agent, Answer};
 use serde_json::json;
 use url::Url;
 
-use crate::{keyraft, shop::Shop};
+use crate::{
+    keyraft,
+    shop::{Shop, parameter},
+};
 
 /// Stays with the server: a page, and no redirect at all.
 async fn page_at(shop: &Shop<'_>, query: &[(&str, &str)]) -> Result<Answer> {
@@ -261,5 +264,47 @@ async fn a_client_may_not_register_an_address_that_is_a_program() -> Result<()> 
             assert!(made.is_err(), "{member} {bad}");
         }
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn after_a_logout_the_browser_comes_back_to_its_route() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("routes", json!({})).await?;
+    Shop::open_with(&realm, "shop", json!({ "redirectUris": ["https://app.example/*"] })).await?;
+
+    for (named, sent) in [
+        ("https://app.example/#/cart?x=1", Some("https://app.example/?state=a+b#/cart?x=1")),
+        ("https://app.example?x=1", Some("https://app.example?x=1&state=a+b")),
+        ("https://app.example/ä#/ö", Some("https://app.example/%C3%A4?state=a+b#/%C3%B6")),
+        ("https://app.example/?state=mine", None),
+        ("https://evil.example#https://app.example/", None),
+    ] {
+        let query = [("client_id", "shop"), ("post_logout_redirect_uri", named), ("state", "a b")];
+        let answer =
+            keyraft.http().get(Url::parse_with_params(&realm.endpoint("logout"), query)?).send().await?;
+        assert_eq!(
+            answer.headers().get("location").map(http::HeaderValue::to_str).transpose()?,
+            sent,
+            "{named}"
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_code_goes_to_an_address_with_other_letters() -> Result<()> {
+    const BACK: &str = "https://app.example/rückruf";
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("letters", json!({})).await?;
+    let shop = Shop::open_with(&realm, "shop", json!({ "redirectUris": [BACK] })).await?;
+    let asked = shop.authorize(&[("redirect_uri", BACK)])?;
+
+    let back = Agent::new(&keyraft).sign_in(&asked, &realm.person("alice").await?).await?;
+
+    assert_eq!(back.path(), "/r%C3%BCckruf");
+    let code = parameter(&back, "code")?;
+    let form = [("grant_type", "authorization_code"), ("code", &code), ("redirect_uri", BACK)];
+    assert_eq!(shop.token(&form).await?.status, 200);
     Ok(())
 }

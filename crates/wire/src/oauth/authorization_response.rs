@@ -1,6 +1,6 @@
 //! The answer to an authorization request: fields in a query, a fragment or a form (RFC 6749 section 4.1.2).
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::ResponseMode;
 
@@ -29,7 +29,17 @@ impl ResponseFields {
     }
 
     /// The redirect URI with the fields in its query or fragment. A form's address is the URI alone.
+    ///
+    /// Letters beyond ASCII are escaped. A fragment of its own, which it has after a logout alone, stays at the end.
     pub fn address(&self, redirect_uri: &str, mode: ResponseMode) -> String {
+        let escaped = std::borrow::Cow::from(utf8_percent_encode(redirect_uri, CONTROLS));
+        match escaped.split_once('#') {
+            Some((uri, fragment)) => format!("{}#{fragment}", self.behind(uri, mode)),
+            None => self.behind(&escaped, mode),
+        }
+    }
+
+    fn behind(&self, redirect_uri: &str, mode: ResponseMode) -> String {
         if self.0.is_empty() {
             return redirect_uri.to_owned();
         }

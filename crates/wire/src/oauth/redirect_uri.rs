@@ -27,9 +27,27 @@ pub struct RedirectUris<'a> {
 impl RedirectUris<'_> {
     /// Whether the client may be answered at `uri`.
     pub fn allow(&self, uri: &str) -> bool {
+        self.any_matches(uri, |_| true)
+    }
+
+    /// Whether a browser may be sent to `uri` after signing out (OpenID Connect RP-Initiated Logout 1.0 section 3).
+    ///
+    /// Below a star it may have a fragment, where applications keep their routes: nothing secret travels with it.
+    pub fn allow_after_logout(&self, uri: &str) -> bool {
+        match uri.split_once('#') {
+            None => !holds_an_answer(uri) && self.allow(uri),
+            Some((uri, fragment)) => {
+                is_writable(fragment)
+                    && !holds_an_answer(uri)
+                    && self.any_matches(uri, |pattern| pattern.ends_with('*'))
+            }
+        }
+    }
+
+    fn any_matches(&self, uri: &str, counts: impl Fn(&String) -> bool) -> bool {
         let Some(parts) = Parts::read(uri) else { return false };
         let portless = parts.without_loopback_port(uri);
-        self.resolved().any(|pattern| {
+        self.resolved().filter(counts).any(|pattern| {
             matches(&pattern, uri, &parts)
                 || portless.as_deref().is_some_and(|uri| matches(&pattern, uri, &parts))
         })
@@ -123,6 +141,13 @@ pub fn holds_an_answer(uri: &str) -> bool {
         .any(|name| ANSWERS.iter().any(|answer| name.eq_ignore_ascii_case(answer)))
 }
 
+/// Whether text may stand in an address. Letters beyond ASCII may: they are escaped on the way out (RFC 3987 section 3.1).
+fn is_writable(text: &str) -> bool {
+    let is_odd =
+        |letter: char| letter.is_control() || letter.is_whitespace() || "\\#\"<>^`{|}".contains(letter);
+    !text.contains(is_odd) && super::is_well_escaped(text)
+}
+
 /// A URI cut at its joints; only a URI without any of the known tricks has parts.
 struct Parts<'a> {
     scheme: &'a str,
@@ -134,8 +159,7 @@ struct Parts<'a> {
 
 impl<'a> Parts<'a> {
     fn read(uri: &'a str) -> Option<Self> {
-        let is_odd = |byte: u8| !byte.is_ascii_graphic() || b"\\#\"<>^`{|}".contains(&byte);
-        if uri.bytes().any(is_odd) || !super::is_well_escaped(uri) {
+        if !is_writable(uri) {
             return None;
         }
         let (scheme, rest) = uri.split_once(':')?;
@@ -153,9 +177,9 @@ impl<'a> Parts<'a> {
             }
             None => (None, rest),
         };
-        // `https:host` and `https://user@host` are read differently by different programs.
+        // `https:host` and `https://user@host` are read differently by different programs; so is a host in other letters.
         let web = scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https");
-        if authority.is_some_and(|authority| authority.contains(['@', '%']))
+        if authority.is_some_and(|authority| authority.contains(['@', '%']) || !authority.is_ascii())
             || (web
                 && !authority.is_some_and(|authority| !authority.is_empty() && !authority.starts_with(':')))
         {
@@ -209,7 +233,7 @@ fn matches(pattern: &str, uri: &str, parts: &Parts<'_>) -> bool {
     }
     match uri.strip_prefix(prefix) {
         Some(rest) => is_host_whole(prefix, rest),
-        None => prefix.strip_suffix('/') == Some(uri),
+        None => prefix.strip_suffix('/') == uri.split('?').next(),
     }
 }
 
@@ -266,6 +290,8 @@ mod tests {
             "http://app.test/wild/a/b",
             "http://app.test/wild",
             "http://app.test/wild/",
+            "http://app.test/wild?a=b",
+            "http://app.test/wild/rückruf?ä=ö",
             "http://app.test/wild/a?b=c",
             "http://app.test/wild/a%2Fb",
             "http://app.test/wild/a?next=../x;y",
@@ -303,6 +329,9 @@ mod tests {
             "http:app.test/cb",
             "http:///app.test/cb",
             "http://app.test/wildcard",
+            "http://app.test/wildcard?a=/wild/",
+            "http://app.test/wild/a\u{2028}b",
+            "http://app.test/wild/a\u{85}b",
             "http://app.test/wild/a#f",
             "http://app.test/wild/../cb2",
             "http://app.test/wild/./cb2",
@@ -336,6 +365,34 @@ mod tests {
             "urn:ietf:wg:oauth:2.0:oob",
         ] {
             assert!(!allow(&WEB, bad), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_host_is_written_in_ascii() {
+        assert!(!allow(&["*"], "https://äpp.test/") && !allow(&["*"], "https://app.test\u{ff0f}.evil.test/"));
+    }
+
+    #[test]
+    fn after_a_logout_a_fragment_may_stand_below_a_star_and_an_answer_nowhere() {
+        let patterns = WEB.map(str::to_owned);
+        let allow = |rest: &str| {
+            RedirectUris { patterns: &patterns, root_url: "" }
+                .allow_after_logout(&format!("http://app.test{rest}"))
+        };
+        for good in ["/cb", "/wild#/r", "/wild/#", "/wild/a?b=c#/r?state=1"] {
+            assert!(allow(good), "{good}");
+        }
+        for bad in [
+            "/cb#/r",
+            "#/wild/",
+            "/wild/#a#b",
+            "/wild/#a\r\nb",
+            "/wild/..#/r",
+            "/wild/?state=1",
+            "/wild/?code=1#r",
+        ] {
+            assert!(!allow(bad), "{bad}");
         }
     }
 
