@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::{
     keyraft,
-    shop::{Shop, parameter},
+    shop::{Shop, parameter, reply},
 };
 
 /// Asks again and again until the answer is no; says how long that took.
@@ -169,4 +169,17 @@ async fn a_refresh_token_lives_as_long_as_it_says_after_a_limit_was_raised() -> 
     };
     case("ssoSessionMaxLifespan", true).await?;
     case("clientSessionMaxLifespan", false).await
+}
+
+#[tokio::test]
+async fn a_client_is_refused_longer_sessions_than_its_realm_has() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("longer", json!({})).await?;
+    let client = json!({ "clientId": "shop", "attributes": { "client.session.idle.timeout": "3000" } });
+
+    let asked = keyraft.http().post(format!("{}{}", keyraft.url(), realm.path("/clients"))).json(&client);
+    let answer = reply(asked.bearer_auth(keyraft.token().await?)).await?;
+
+    assert_eq!(answer.refusal(), (400, "invalid_input"));
+    Ok(())
 }

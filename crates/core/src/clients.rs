@@ -5,6 +5,7 @@
 
 mod levels;
 mod rules;
+mod session_limits;
 mod set_up;
 
 use keyraft_crypto::random;
@@ -88,7 +89,7 @@ impl Core {
         let now = self.sessions.view().await?.now();
         let mut client = new_client(realm, given, now)?;
         set_up::by_protocol(&mut client, given, now).await?;
-        rules::check(&client, levels::judge(realm, &client))?;
+        check_in(realm, &client)?;
         self.check_sector(&client, &client.protocol_mappers).await?;
         for mapper in &client.protocol_mappers {
             self.may_map(realm, mapper, by).await?;
@@ -131,7 +132,7 @@ impl Core {
         self.may_change(realm, current, by).await?;
         let now = self.sessions.view().await?.now();
         let changed = changed_client(realm, current, given, now)?;
-        rules::check(&changed, levels::judge(realm, &changed))?;
+        check_in(realm, &changed)?;
         self.check_sector(&changed, &changed.protocol_mappers).await?;
         if given.contains_key("protocolMappers") {
             // One that an import brought and that does not run must not keep its client from being changed.
@@ -467,6 +468,13 @@ fn normal(given: &Rest) -> Rest {
         }
     }
     given
+}
+
+/// Refuses a client that breaks rules, its own or those of its realm.
+fn check_in(realm: &RealmView, client: &Client) -> Result<(), Error> {
+    let mut judged = levels::judge(realm, client);
+    judged.extend(session_limits::judge(&realm.realm, client));
+    rules::check(client, judged)
 }
 
 async fn add_service_account(

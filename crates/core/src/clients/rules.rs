@@ -18,13 +18,14 @@ const MAX_TEXT: usize = 255;
 const ILLEGAL: [&str; 3] = ["javascript", "data", "vbscript"];
 
 /// Keycloak's sentences in the order in which it tells several: by a hash, so no reason is to be looked for.
-const ORDER: [&str; 29] = [
+const ORDER: [&str; 31] = [
     "Admin URL uses an illegal scheme",
     "Invalid client configuration (ACR-LOA map) for client",
     "Logo URL is not a valid URL",
     "Front-channel logout URL uses an illegal scheme",
     "Default ACR values",
     "Logo URL uses an illegal scheme",
+    "Client session idle timeout",
     "Client ID cannot be blank",
     "Root URL uses an illegal scheme",
     "Invalid protocol",
@@ -39,6 +40,7 @@ const ORDER: [&str; 29] = [
     "A post-logout redirect URI must not contain an URL fragment",
     "Policy URL is not a valid URL",
     "Admin URL is not a valid URL",
+    "Client session max lifespan",
     "Base URL uses an illegal scheme",
     "Terms of service URL is not a valid URL",
     "Terms of service URL uses an illegal scheme",

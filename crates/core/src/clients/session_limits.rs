@@ -1,0 +1,67 @@
+//! How long a client's sessions may last: no longer than those of its realm, in which they live.
+
+use keyraft_model::{Client, DurationMs, Realm};
+
+use super::rules::{Judged, refuse};
+
+/// Judges limits that could never be reached, in Keycloak's sentences.
+pub(super) fn judge(realm: &Realm, client: &Client) -> [Judged; 2] {
+    let within = |attribute, limit: fn(&Realm, bool) -> DurationMs, what: &str, remembered: &str| {
+        let longest = limit(realm, false).max(limit(realm, realm.remember_me));
+        if client.attribute_number(attribute).is_none_or(|secs| DurationMs::from_secs(secs) <= longest) {
+            return Ok(());
+        }
+        let or = if realm.remember_me { format!(" and RememberMe {remembered}") } else { String::new() };
+        refuse(attribute, &format!("Client session {what} cannot exceed realm SSO session {what}{or}."))
+    };
+    [
+        within("client.session.idle.timeout", Realm::session_idle, "idle timeout", "idle timeout"),
+        within("client.session.max.lifespan", Realm::session_max, "max lifespan", "Max span"),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Error;
+
+    fn refused(remember_me: bool, idle: &str, max: &str) -> Vec<String> {
+        let realm = Realm {
+            remember_me,
+            sso_session_idle_timeout: 1_800,
+            sso_session_max_lifespan: 36_000,
+            sso_session_idle_timeout_remember_me: 5_000,
+            sso_session_max_lifespan_remember_me: 200,
+            ..Realm::default()
+        };
+        let attributes = [("client.session.idle.timeout", idle), ("client.session.max.lifespan", max)];
+        let attributes =
+            attributes.into_iter().map(|(name, secs)| (name.to_owned(), secs.to_owned())).collect();
+        let rule = |judged| if let Err(Error::Invalid { rule, .. }) = judged { Some(rule) } else { None };
+        judge(&realm, &Client { attributes, ..Client::default() }).into_iter().filter_map(rule).collect()
+    }
+
+    #[test]
+    fn a_client_asks_for_no_more_than_its_realm_gives() {
+        assert!(refused(false, "1800", "36000").is_empty() && refused(false, "", "soon").is_empty());
+        assert_eq!(
+            refused(false, "1801", "36001"),
+            [
+                "Client session idle timeout cannot exceed realm SSO session idle timeout.",
+                "Client session max lifespan cannot exceed realm SSO session max lifespan."
+            ]
+        );
+    }
+
+    #[test]
+    fn where_people_are_remembered_the_longer_limit_counts() {
+        assert!(refused(true, "5000", "36000").is_empty());
+        assert_eq!(
+            refused(true, "5001", "36001"),
+            [
+                "Client session idle timeout cannot exceed realm SSO session idle timeout and RememberMe idle timeout.",
+                "Client session max lifespan cannot exceed realm SSO session max lifespan and RememberMe Max span."
+            ]
+        );
+    }
+}
