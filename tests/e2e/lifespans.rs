@@ -183,3 +183,34 @@ async fn a_client_is_refused_longer_sessions_than_its_realm_has() -> Result<()> 
     assert_eq!(answer.refusal(), (400, "invalid_input"));
     Ok(())
 }
+
+#[tokio::test]
+async fn who_is_remembered_has_the_limits_for_that_as_long_as_the_realm_remembers() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let settings = json!({
+        "rememberMe": true, "accessTokenLifespan": 100_000,
+        "ssoSessionIdleTimeoutRememberMe": 5_000, "ssoSessionMaxLifespanRememberMe": 50_000,
+    });
+    let realm = keyraft.realm("remembered", settings).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let mut form = agent.open(&shop.authorize(&[])?).await?.form()?;
+    form.fill("username", &alice.name);
+    form.fill("password", &alice.password);
+    form.fields.push(("rememberMe".to_owned(), "on".to_owned()));
+
+    let remembered = shop.redeem(&parameter(&agent.send(&form).await?.url, "code")?).await?;
+    let other = shop.sign_in(&alice).await?;
+
+    for (tokens, idle, max) in [(&remembered, 5_000, 50_000), (&other, 1_800, 36_000)] {
+        assert_eq!(tokens.body["refresh_expires_in"], idle);
+        assert!(
+            tokens.body["expires_in"].as_i64().is_some_and(|secs| (max - 60..=max).contains(&secs)),
+            "{tokens:?}"
+        );
+    }
+    realm.change(json!({ "rememberMe": false })).await?;
+    assert_eq!(shop.refresh(remembered.text("refresh_token")?).await?.refusal(), (400, "invalid_grant"));
+    assert_eq!(shop.refresh(other.text("refresh_token")?).await?.status, 200);
+    Ok(())
+}
