@@ -32,6 +32,7 @@ pub struct BrowserHeaders {
     frame_options: Option<HeaderValue>,
     policy: Option<HeaderValue>,
     report_only: Option<HeaderValue>,
+    /// The directive with a blank before it; empty where the realm's policy has none.
     frame_ancestors: String,
 }
 
@@ -119,7 +120,7 @@ impl BrowserHeaders {
         let ancestors = &self.frame_ancestors;
         let text = format!(
             "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self' data:; base-uri 'none';\
-             {extra} frame-ancestors {ancestors};"
+             {extra}{ancestors}"
         );
         HeaderValue::try_from(text).unwrap_or(STRICTEST)
     }
@@ -184,10 +185,13 @@ fn set(headers: &mut HeaderMap, name: HeaderName, value: &HeaderValue) {
     headers.entry(name).or_insert_with(|| value.clone());
 }
 
+/// None is made up: browsers that find one look at `X-Frame-Options` no more, whether that says `DENY` or nothing.
 fn frame_ancestors(policy: Option<&HeaderValue>) -> String {
-    let text = policy.and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let found = text.split(';').find_map(|part| part.trim().strip_prefix("frame-ancestors "));
-    found.map(str::trim).filter(|hosts| !hosts.is_empty()).unwrap_or("'self'").to_owned()
+    let text = String::from_utf8_lossy(policy.map_or(&[], HeaderValue::as_bytes));
+    let is_it = |directive: &&str| {
+        directive.split_whitespace().next().is_some_and(|name| name.eq_ignore_ascii_case("frame-ancestors"))
+    };
+    text.split([';', ',']).find(is_it).map(|directive| format!(" {};", directive.trim())).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -261,6 +265,17 @@ mod tests {
         assert!(policy.ends_with("frame-ancestors 'self' https://portal.example;") && !policy.contains('*'));
         assert!(response.headers().get("x-frame-options").is_none());
         assert_eq!(response.headers()["referrer-policy"], "no-referrer");
+    }
+
+    #[test]
+    fn a_policy_that_says_nothing_of_frames_leaves_them_to_the_other_header() {
+        for (policy, kept) in [("", false), ("object-src 'none'", false), ("Frame-Ancestors\t'none'", true)] {
+            let map = [("contentSecurityPolicy".to_owned(), policy.to_owned())].into_iter().collect();
+
+            let ours = BrowserHeaders::read(&map).page_policy(&ContentPolicy::Page);
+
+            assert_eq!(ours.to_str().unwrap().to_lowercase().contains("frame-ancestors"), kept, "{policy}");
+        }
     }
 
     #[test]
