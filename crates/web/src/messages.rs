@@ -52,13 +52,14 @@ impl<'a> RealmLocales<'a> {
         wishes.wishes().find_map(|wish| self.meet(wish)).unwrap_or(self.default)
     }
 
-    /// The supported language that meets a wish: itself, or the one it is a variety of.
+    /// The supported language that meets a wish: itself, the one it is a variety of, or a variety of it.
     fn meet(&self, wish: &str) -> Option<&'a str> {
         let same =
             |tag: &str, wish: &str| tag.replace('_', "-").eq_ignore_ascii_case(&wish.replace('_', "-"));
-        let language = wish.split(['-', '_']).next().unwrap_or(wish);
-        let exact = self.supported.iter().find(|tag| same(tag, wish));
-        exact.or_else(|| self.supported.iter().find(|tag| same(tag, language))).copied()
+        let find = |meets: &dyn Fn(&str) -> bool| self.supported.iter().copied().find(|tag| meets(tag));
+        find(&|tag| same(tag, wish))
+            .or_else(|| find(&|tag| same(tag, language(wish))))
+            .or_else(|| find(&|tag| same(language(tag), wish)))
     }
 }
 
@@ -155,9 +156,14 @@ impl Messages {
     }
 }
 
+/// A tag without region and script (RFC 5646 section 2.2.1).
+fn language(tag: &str) -> &str {
+    tag.split(['-', '_']).next().unwrap_or(tag)
+}
+
 /// The direction of writing of a language.
 pub fn direction(tag: &str) -> &'static str {
-    let language = tag.split(['-', '_']).next().unwrap_or(tag).to_ascii_lowercase();
+    let language = language(tag).to_ascii_lowercase();
     let rtl = ["ar", "dv", "fa", "he", "iw", "ku", "ps", "sd", "ug", "ur", "yi"].contains(&language.as_str());
     if rtl { "rtl" } else { "ltr" }
 }

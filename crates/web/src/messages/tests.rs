@@ -122,3 +122,10 @@ fn the_pseudo_language_changes_every_text_and_keeps_its_places() {
         assert_ne!(t.find(key), Messages::of_tag("en").find(key), "{key}");
     }
 }
+
+#[test]
+fn a_language_is_met_by_a_variety_of_it_and_another_variety_is_not() {
+    let offered = RealmLocales { supported: vec!["en", "pt-BR"], default: "en" };
+
+    assert_eq!(["pt", "pt-PT"].map(|wish| offered.choose(&wishes("", wish, &[]))), ["pt-BR", "en"]);
+}
