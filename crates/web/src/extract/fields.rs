@@ -26,6 +26,10 @@ pub struct Query(pub Fields);
 impl Fields {
     /// Reads `application/x-www-form-urlencoded` text; nothing when it has more than 100 fields.
     pub fn read(text: &[u8]) -> Option<Self> {
+        Self::read_with(text, decoded)
+    }
+
+    fn read_with(text: &[u8], decoded: impl Fn(&[u8]) -> String) -> Option<Self> {
         let pairs = text.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty());
         let fields = pairs.take(MAX_FIELDS + 1).map(|pair| {
             let end = pair.iter().position(|byte| *byte == b'=').unwrap_or(pair.len());
@@ -93,8 +97,15 @@ fn decoded(text: &[u8]) -> String {
     {
         return plain.to_owned();
     }
-    let spaced: Vec<u8> = text.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
-    percent_decode(&spaced).decode_utf8_lossy().into_owned()
+    percent_decode(&spaced(text)).decode_utf8_lossy().into_owned()
+}
+
+fn decoded_latin_1(text: &[u8]) -> String {
+    percent_decode(&spaced(text)).map(char::from).collect()
+}
+
+fn spaced(text: &[u8]) -> Vec<u8> {
+    text.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect()
 }
 
 impl FromIterator<(String, String)> for Fields {
@@ -114,14 +125,15 @@ impl<S: Send + Sync> FromRequest<S> for Form {
     type Rejection = Response;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Response> {
-        let is_form = is_form(request.headers());
+        let (is_form, is_latin_1) = (is_form(request.headers()), is_latin_1(request.headers()));
         let body = Limited::new(request.into_body(), MAX_BODY).collect().await.map_err(|error| {
             if error.downcast_ref::<LengthLimitError>().is_some() { too_large() } else { unreadable() }
         })?;
         if !is_form {
             return Ok(Self::default());
         }
-        Fields::read(&body.to_bytes()).map(Self).ok_or_else(too_large)
+        let decoded = if is_latin_1 { decoded_latin_1 } else { decoded };
+        Fields::read_with(&body.to_bytes(), decoded).map(Self).ok_or_else(too_large)
     }
 }
 
@@ -134,10 +146,23 @@ impl<S: Send + Sync> FromRequestParts<S> for Query {
     }
 }
 
+/// The media type, then its parameters.
+fn content_type(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    let line = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    line.unwrap_or_default().split(';').map(str::trim)
+}
+
 fn is_form(headers: &HeaderMap) -> bool {
-    let kind = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let kind = kind.split(';').next().unwrap_or_default().trim();
-    kind.eq_ignore_ascii_case("application/x-www-form-urlencoded")
+    content_type(headers)
+        .next()
+        .is_some_and(|kind| kind.eq_ignore_ascii_case("application/x-www-form-urlencoded"))
+}
+
+/// Some of Java's HTTP clients send forms so unless they are told otherwise, and say it.
+fn is_latin_1(headers: &HeaderMap) -> bool {
+    content_type(headers).filter_map(|parameter| parameter.split_once('=')).any(|(name, value)| {
+        name.eq_ignore_ascii_case("charset") && value.trim_matches('"').eq_ignore_ascii_case("ISO-8859-1")
+    })
 }
 
 fn too_large() -> Response {
@@ -204,5 +229,14 @@ mod tests {
     fn values_never_reach_a_log() {
         let fields = Fields::read(b"password=secret").unwrap();
         assert_eq!(format!("{fields:?}"), r#"["password"]"#);
+    }
+
+    #[tokio::test]
+    async fn a_form_that_says_latin_1_is_read_so() {
+        for (charset, body) in [("ISO-8859-1", "password=p%E4+ss"), ("UTF-8", "password=p%C3%A4+ss")] {
+            let fields = form(&format!("application/x-www-form-urlencoded; charset={charset}"), body).await;
+
+            assert_eq!(fields.unwrap().get("password"), Some("pä ss"));
+        }
     }
 }
