@@ -175,3 +175,14 @@ async fn people_are_found_by_what_is_written_of_them() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn json_may_begin_with_a_byte_order_mark() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("marked", json!({})).await?;
+    let asked = keyraft.http().post(format!("{}{}", keyraft.url(), realm.path("/roles")));
+    let asked = asked.header("content-type", "application/json").body("\u{feff}{\"name\": \"reader\"}");
+
+    assert_eq!(asked.bearer_auth(keyraft.token().await?).send().await?.status(), 201);
+    Ok(())
+}

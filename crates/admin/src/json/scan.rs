@@ -1,5 +1,6 @@
 //! One pass over a body: syntax, types and members together, first fault first.
 
+use keyraft_core::import::files::without_mark;
 use serde_json::{Map, Number, Value};
 
 use super::{
@@ -21,12 +22,12 @@ pub(super) struct Scanner<'a> {
 impl<'a> Scanner<'a> {
     /// A reader that refuses unknown members.
     pub(super) fn strict(bytes: &'a [u8]) -> Self {
-        Self { bytes, at: 0, depth: 0, lenient: false }
+        Self { bytes: without_mark(bytes), at: 0, depth: 0, lenient: false }
     }
 
     /// A reader that drops unknown members of the outermost object.
     pub(super) fn lenient(bytes: &'a [u8]) -> Self {
-        Self { bytes, at: 0, depth: 0, lenient: true }
+        Self { bytes: without_mark(bytes), at: 0, depth: 0, lenient: true }
     }
 
     /// The whole document as `shape`.

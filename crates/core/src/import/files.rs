@@ -165,6 +165,11 @@ fn users_of(name: &str) -> Option<&str> {
     is_number.then_some(realm)
 }
 
+/// JSON without the byte order mark that editors on Windows put before it (RFC 8259 section 8.1).
+pub fn without_mark(json: &[u8]) -> &[u8] {
+    json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json)
+}
+
 #[expect(clippy::disallowed_methods, reason = "an import runs before the server serves")]
 fn read_file(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {
     let size = fs::metadata(path).map_err(|error| of_file(path, &error.to_string()))?.len();
@@ -173,7 +178,7 @@ fn read_file(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Rep
     }
     let text = fs::read(path).map_err(|error| of_file(path, &error.to_string()))?;
     let mut value: Value =
-        serde_json::from_slice(&text).map_err(|error| of_file(path, &error.to_string()))?;
+        serde_json::from_slice(without_mark(&text)).map_err(|error| of_file(path, &error.to_string()))?;
     let filled = placeholders.map_or(Ok(()), |placeholders| placeholders.fill(path, &mut value));
     filled.map_err(|error| match error {
         Error::Invalid { field, rule } => of_file(path, &format!("{field} {rule}")),

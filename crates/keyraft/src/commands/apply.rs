@@ -19,6 +19,7 @@ mod things;
 
 use anyhow::{Context as _, bail};
 use http::Method;
+use keyraft_core::import::files::without_mark;
 use keyraft_crypto::Secret;
 use serde_json::{Map, Value, json};
 
@@ -35,8 +36,8 @@ pub(super) fn run(options: &Apply) -> anyhow::Result<()> {
     #[expect(clippy::disallowed_methods, reason = "the file is read before anything runs")]
     let text = std::fs::read_to_string(&options.file)
         .with_context(|| format!("cannot read {}", options.file.display()))?;
-    let file: Value =
-        serde_json::from_str(&text).with_context(|| format!("{} is not JSON", options.file.display()))?;
+    let file: Value = serde_json::from_slice(without_mark(text.as_bytes()))
+        .with_context(|| format!("{} is not JSON", options.file.display()))?;
     let Some(realm) = file["realm"].as_str().filter(|name| !name.is_empty()) else {
         bail!("{} names no realm: it needs a member \"realm\"", options.file.display());
     };
