@@ -372,3 +372,24 @@ async fn the_page_of_devices_leads_to_a_new_password_and_back() -> Result<()> {
     assert_eq!(shop.token(&new).await?.status, 200);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_password_manager_finds_the_way_to_a_new_password_where_there_is_one_realm() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if keyraft.inside().is_none() {
+        return Ok(()); // a server that was given has other realms
+    }
+    let realm = keyraft.realm("only", json!({})).await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let address = format!("{}/.well-known/change-password", keyraft.url());
+
+    let mut form = agent.open(&address).await?.form()?;
+    form.fill("username", &alice.name);
+    form.fill("password", &alice.password);
+    let page = agent.send(&form).await?;
+
+    assert!(page.form()?.has("password-new"), "{}", page.body);
+    let _other = keyraft.realm("other", json!({})).await?;
+    assert_eq!(agent.open(&address).await?.status, 404);
+    Ok(())
+}

@@ -21,6 +21,7 @@ use keyraft_cluster::session::Kind;
 use keyraft_oidc::Oidc;
 use keyraft_web::{Query, RequestOrigin, accept, page};
 
+pub(crate) use door::password_address;
 pub use pages::{Bar, Device, DevicesPage, Fact, ProfilePage, State as FactState, Tab, WelcomePage};
 
 /// The client whose roles say what a person may do with his own account.

@@ -20,6 +20,14 @@ impl Core {
         Ok(values(realms::list(&self.store).await?))
     }
 
+    /// The names of all realms, in their order.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn list_realm_names(&self) -> Result<Vec<String>, Error> {
+        Ok(realms::names(&self.store).await?.into_iter().map(|(_, name)| name).collect())
+    }
+
     /// A page of the users that match, by user name.
     ///
     /// # Errors

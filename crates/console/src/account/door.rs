@@ -127,7 +127,7 @@ fn sign_in(issuer: &str, here: &str) -> Response {
 }
 
 /// Where a person changes his password, and comes back to the page `here`.
-pub(super) fn password_address(issuer: &str, here: &str) -> String {
+pub(crate) fn password_address(issuer: &str, here: &str) -> String {
     sign_in_address(issuer, here) + "&kc_action=UPDATE_PASSWORD"
 }
 
