@@ -37,6 +37,37 @@ async fn pages_from_right_to_left_are_good() -> Result<()> {
     judge(&keyraft, &browser).await
 }
 
+#[tokio::test]
+async fn a_login_in_two_steps_and_a_page_that_is_out_of_date_are_good() -> Result<()> {
+    let keyraft = Keyraft::start(KEYRAFT).await?;
+    if !keyraft.is_own() {
+        return Ok(()); // how the original looks is not ours to judge
+    }
+    let steps = [("auth-username-form", 1), ("auth-password-form", 2)].map(
+        |(step, priority)| json!({ "authenticator": step, "requirement": "REQUIRED", "priority": priority }),
+    );
+    let flow = json!({ "alias": "steps", "providerId": "basic-flow", "topLevel": true, "authenticationExecutions": steps });
+    let realm =
+        keyraft.realm("steps", json!({ "authenticationFlows": [flow], "browserFlow": "steps" })).await?;
+    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let Some(browser) = Browser::open(Window { size: SMALL, ..Window::default() }).await? else {
+        return Ok(());
+    };
+
+    browser.go(&shop.sign_in()).await?;
+    judge(&keyraft, &browser).await?;
+    browser.fill("#username", &alice.name).await?;
+    browser.press("#kc-login").await?;
+    browser.fill("#password", &alice.password).await?;
+    judge(&keyraft, &browser).await?;
+    let of_another_step =
+        "document.forms[0].action = document.forms[0].action.replace('execution=', 'execution=0')";
+    browser.run(of_another_step).await?;
+    browser.press("#kc-login").await?;
+    browser.find("#loginContinueLink").await?;
+    judge(&keyraft, &browser).await
+}
+
 fn realm_settings() -> Value {
     json!({
         "rememberMe": true, "resetPasswordAllowed": true, "registrationAllowed": true,

@@ -19,6 +19,7 @@ mod pictures;
 mod recovery;
 mod sign_in;
 mod single_sign_on;
+mod typing;
 mod weight;
 mod welcome;
 
