@@ -230,6 +230,11 @@ impl Keyraft {
         Realm::new(self, name)
     }
 
+    /// The same server and administrator, over new connections.
+    pub(crate) fn anew(&self) -> Result<Self> {
+        Self::at(&self.base, &self.administrator, &self.password)
+    }
+
     /// Whether realms should be removed after a test.
     pub(crate) fn is_shared(&self) -> bool {
         self.is_shared

@@ -164,7 +164,7 @@ impl Drop for Realm<'_> {
 
 /// Deletes a realm over connections of its own: those of the test's runtime end with it.
 async fn remove(keyraft: &Keyraft, path: &str) -> Result<()> {
-    let other = Keyraft::start(keyraft.url()).await?;
+    let other = keyraft.anew()?;
     other.admin(Method::DELETE, path, None).await?;
     Ok(())
 }

@@ -134,7 +134,8 @@ async fn a_master_that_names_no_roles_can_be_governed() -> Result<()> {
     let server = site.start(&[("KC_BOOTSTRAP_ADMIN_PASSWORD", RESCUE)]).await?;
 
     let keyraft = keyraft_harness::Keyraft::at(&server.base, "admin", RESCUE)?;
-    keyraft.realm("shop", json!({})).await?.person("alice").await?;
+    let realm = keyraft.realm("shop", json!({})).await?;
+    realm.person("alice").await?;
     let included = keyraft.read("/admin/realms/master/roles/admin/composites").await?.to_string();
     assert!(included.contains("create-realm") && included.contains("manage-users"), "{included}");
     Ok(())
