@@ -82,9 +82,16 @@ async fn fill(connection: &mut PgConnection, number: i64) {
     }
 }
 
-/// How often each large table was read from end to end.
+/// How often each large table was read from end to end, once all other connections have ended.
 async fn whole_reads(connection: &mut PgConnection) -> Vec<(String, i64)> {
-    // What a session did is counted when it ends, and its own snapshot of the counters is kept.
+    // What a session did is counted when it ends, or some ten seconds later while it is idle.
+    let others = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() \
+                  AND backend_type = 'client backend' AND pid <> pg_backend_pid()";
+    let began = Instant::now();
+    while sqlx::query(others).fetch_optional(&mut *connection).await.expect("reads").is_some() {
+        assert!(began.elapsed() < Duration::from_mins(1), "another connection stays");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
     connection.execute("SELECT pg_stat_clear_snapshot()").await.expect("clears");
     let sql = "SELECT relname::text, seq_scan FROM pg_stat_user_tables ORDER BY relname";
     let rows = sqlx::query(sql).fetch_all(connection).await.expect("reads");
@@ -210,13 +217,14 @@ async fn no_read_of_users_walks_a_table_and_no_page_is_cut() {
     let mut connection = PgConnection::connect(&fresh.url).await.expect("connects");
     fill(&mut connection, number).await;
     let realm = RealmId::from("r");
-    let db = open(&fresh.url).await;
+    // Each index that the migrations made was a walk through its table.
+    fresh.db.close().await;
     let before = whole_reads(&mut connection).await;
+    let db = open(&fresh.url).await;
 
     read_everything(&db, &realm, number).await;
 
     db.close().await;
-    tokio::time::sleep(Duration::from_millis(500)).await;
     assert_eq!(whole_reads(&mut connection).await, before);
 
     // What has to look at everybody says the whole truth.
