@@ -61,6 +61,9 @@ fn is_linear(seen: &[Seen]) -> bool {
         let Some(first_end) = left().filter_map(|place| seen[place].until).min() else { return true };
         for place in left().take_while(|place| seen[*place].from <= first_end) {
             let Some(after) = after(seen[place].did, value) else { continue };
+            if after != value && is_missed(left().map(|place| seen[place].did), value) {
+                continue;
+            }
             let mut done = done.clone();
             done[place / 64] |= 1 << (place % 64);
             if been.insert((done.clone(), after)) {
@@ -69,6 +72,12 @@ fn is_linear(seen: &[Seen]) -> bool {
         }
     }
     false
+}
+
+/// Whether one of those that are left read a number that none of them brings back: then no order leads on from its end.
+fn is_missed(mut left: impl Iterator<Item = Did> + Clone, value: u64) -> bool {
+    left.clone().any(|did| did == Did::Read(value))
+        && !left.any(|did| did == Did::Write(value) || (did == Did::Took && value == 1))
 }
 
 /// What the key holds afterwards; `None`: it cannot have been then.
@@ -119,6 +128,16 @@ mod tests {
         assert!(!holds(&[seen(Did::Refused, 0, 10), seen(Did::Took, 20, 30)]), "refused before it was taken");
         assert!(holds(&[seen(Did::Took, 0, None), seen(Did::Refused, 20, 30)]));
         assert!(!holds(&[seen(Did::Refused, 20, 30)]), "nobody can have taken it");
+    }
+
+    #[test]
+    fn a_number_that_is_written_again_can_be_seen_again() {
+        let mut history =
+            vec![seen(Did::Write(1), 0, 1), seen(Did::Write(2), 2, 3), seen(Did::Read(1), 6, 7)];
+        assert!(!holds(&history));
+
+        history.push(seen(Did::Write(1), 4, 5));
+        assert!(holds(&history));
     }
 
     #[test]
