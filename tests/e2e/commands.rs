@@ -12,25 +12,29 @@ use crate::{
     shop::{Shop, parameter},
 };
 
-/// A server, and where it says how many commands it has written.
-struct Counted {
-    keyraft: Keyraft,
+/// A server, and where it says how much it has done.
+pub(crate) struct Counted {
+    pub(crate) keyraft: Keyraft,
     metrics: String,
 }
 
 impl Counted {
-    async fn start() -> Result<Self> {
+    pub(crate) async fn start() -> Result<Self> {
         let port = free_port()?.to_string();
         let settings = [("KC_HTTP_MANAGEMENT_PORT", port.as_str()), ("KC_METRICS_ENABLED", "true")];
         let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;
         Ok(Self { keyraft, metrics: format!("http://127.0.0.1:{port}/metrics") })
     }
 
-    async fn commands(&self) -> Result<u64> {
+    /// What these counters come to together.
+    pub(crate) async fn sum(&self, series: &[&str]) -> Result<u64> {
         let text = self.keyraft.http().get(&self.metrics).send().await?.text().await?;
-        let count =
-            |name| text.lines().find_map(|line| line.strip_prefix(name)).unwrap_or("0").parse::<u64>();
-        Ok(count("keyraft_session_commands_total ")? + count("keyraft_change_commands_total ")?)
+        let counted = text.lines().filter_map(|line| line.rsplit_once(' '));
+        counted.filter(|(name, _)| series.contains(name)).map(|(_, count)| Ok(count.parse::<u64>()?)).sum()
+    }
+
+    async fn commands(&self) -> Result<u64> {
+        self.sum(&["keyraft_session_commands_total", "keyraft_change_commands_total"]).await
     }
 
     /// Takes a step, which must write exactly so many.

@@ -1,13 +1,16 @@
 //! Who only looks costs nothing that stays.
 
-use std::path::Path;
+use std::{
+    path::Path,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context as _, Result};
 use futures::future::try_join_all;
 use keyraft_harness::{Keyraft, skip};
 use serde_json::json;
 
-use crate::{keyraft, shop::Shop};
+use crate::{commands::Counted, shop::Shop};
 
 /// Browsers that walk at the same time.
 const BROWSERS: usize = 8;
@@ -55,12 +58,22 @@ fn files(folder: &Path) -> Result<Vec<(String, u64)>> {
     Ok(found)
 }
 
+/// Waits until the names of the users that a test has made are worked in, which a job writes some seconds later.
+async fn settle(server: &Counted) -> Result<()> {
+    const ROUNDS: &[&str] = &[r#"keyraft_job_rounds_total{job="shortlists",outcome="done"}"#];
+    // The next round may have begun already.
+    let (enough, began) = (server.sum(ROUNDS).await? + 2, Instant::now());
+    while server.sum(ROUNDS).await? < enough {
+        anyhow::ensure!(began.elapsed() < Duration::from_mins(1), "the job does not run");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    Ok(())
+}
+
 async fn leave_no_trace(times: usize) -> Result<()> {
-    let keyraft = keyraft().await?;
-    let Some((process, data)) = keyraft.inside() else {
-        skip("the memory of a server that was given is not ours to look at");
-        return Ok(());
-    };
+    let server = Counted::start().await?;
+    let keyraft = &server.keyraft;
+    let (process, data) = keyraft.inside().context("a server of the test's own")?;
     if !Path::new("/proc/self/status").exists() {
         skip("no /proc here");
         return Ok(());
@@ -68,10 +81,10 @@ async fn leave_no_trace(times: usize) -> Result<()> {
     let realm = keyraft.realm("walks", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let url = shop.authorize(&[])?;
-    walk(&keyraft, &url, 1_000).await?;
+    tokio::try_join!(settle(&server), walk(keyraft, &url, 1_000))?;
     let (memory, disk) = (resident(process)?, files(&data)?);
 
-    walk(&keyraft, &url, times).await?;
+    walk(keyraft, &url, times).await?;
 
     let after = resident(process)?;
     eprintln!("{times} walks: {memory} KiB of memory before them, {after} KiB after");
@@ -99,8 +112,9 @@ async fn a_hundred_thousand_walks_to_the_login_page_leave_no_trace() -> Result<(
 
 #[tokio::test]
 async fn guesses_at_names_that_nobody_has_leave_nothing_on_disk() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let Some((_, data)) = keyraft.inside() else { return Ok(()) };
+    let server = Counted::start().await?;
+    let keyraft = &server.keyraft;
+    let (_, data) = keyraft.inside().context("a server of the test's own")?;
     let realm = keyraft.realm("nobody", json!({ "bruteForceProtected": true, "failureFactor": 3 })).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let guess = async |number: usize| {
@@ -108,6 +122,7 @@ async fn guesses_at_names_that_nobody_has_leave_nothing_on_disk() -> Result<()> 
         shop.token(&[("grant_type", "password"), ("username", &name), ("password", "guess")]).await
     };
     guess(0).await?;
+    settle(&server).await?;
     let disk = files(&data)?;
 
     for number in 1..40 {
@@ -129,7 +144,7 @@ async fn a_fresh_server_holds_little_besides_its_program() -> Result<()> {
         if memory(process, "RssAnon:")? < 24 * 1_024 {
             return Ok(());
         }
-        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
     }
     anyhow::bail!("{} KiB", memory(process, "RssAnon:")?)
 }
