@@ -24,11 +24,12 @@ async fn it_is_given_no_password() -> Result<()> {
     let account = account_of(&Shop::open(&realm, "shop").await?).await?;
     let password = json!({ "type": "password", "value": "mine now" });
 
-    let reset = keyraft.http().put(format!("{}{account}/reset-password", keyraft.url())).json(&password);
-    let reset = reply(reset.bearer_auth(keyraft.token().await?)).await?;
-    keyraft.admin(Method::PUT, &account, Some(json!({ "credentials": [password] }))).await?;
+    for (path, body) in [("/reset-password", password.clone()), ("", json!({ "credentials": [password] }))] {
+        let asked = keyraft.http().put(format!("{}{account}{path}", keyraft.url())).json(&body);
+        let answer = reply(asked.bearer_auth(keyraft.token().await?)).await?;
+        assert_eq!(answer.refusal(), (400, "You can not manage credentials for this user"), "{path}");
+    }
 
-    assert_eq!(reset.refusal(), (400, "You can not manage credentials for this user"));
     assert_eq!(keyraft.read(&format!("{account}/credentials")).await?, json!([]));
     Ok(())
 }

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use keyraft_core::{audit, passwords::PASSWORD_HISTORY, users::NewPassword};
 use keyraft_crypto::Secret;
-use keyraft_model::CredentialId;
+use keyraft_model::{CredentialId, User};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json, reply::Reply, representation};
@@ -80,14 +80,20 @@ pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
     if password.trim().is_empty() {
         return Err(Error::plain("Empty password not allowed"));
     }
-    if record.user.service_account_client.is_some() {
-        let sentence = "You can not manage credentials for this user";
-        return Err(Error::Described(StatusCode::BAD_REQUEST, sentence, sentence.to_owned()));
-    }
+    may_be_held_by(&record.user)?;
     let temporary = given.get("temporary").and_then(Value::as_bool).unwrap_or(false);
     let new = NewPassword { password: Secret::new(password), temporary };
     cx.core.reset_password(&cx.realm, &record, new, &cx.authority, &cx.ip()).await?;
     Ok(Reply::Nothing)
+}
+
+/// Refuses credentials for a service account: its client proves itself.
+pub(crate) fn may_be_held_by(user: &User) -> Result<(), Error> {
+    const SENTENCE: &str = "You can not manage credentials for this user";
+    match user.service_account_client {
+        Some(_) => Err(Error::Described(StatusCode::BAD_REQUEST, SENTENCE, SENTENCE.to_owned())),
+        None => Ok(()),
+    }
 }
 
 /// `PUT …/disable-credential-types`: only directories disable kinds; here there is nothing to disable.

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use crate::{
     context::{Context, told},
+    credentials,
     error::Error,
     query::{DEFAULT_MAX, Page, Query},
     reply::Reply,
@@ -198,6 +199,9 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let given = cx.object("UserRepresentation");
     let given = given.map_err(|error| error.of_nothing(|| Error::message("Could not update user!")))?;
+    if given.get("credentials").and_then(Value::as_array).is_some_and(|new| !new.is_empty()) {
+        credentials::may_be_held_by(&record.user)?;
+    }
     cx.core.update_user(&cx.realm, &record, &given, &cx.authority, &cx.ip()).await?;
     Ok(Reply::Nothing)
 }

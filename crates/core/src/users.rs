@@ -295,8 +295,7 @@ impl Core {
     ) -> Result<Vec<NewCredential>, Error> {
         let policy = PasswordPolicy::of(realm.realm.password_policy.as_deref());
         let mut new = Vec::new();
-        // A service account has none, whatever is sent for it: its client proves itself.
-        for given in objects(given, "credentials").filter(|_| user.service_account_client.is_none()) {
+        for given in objects(given, "credentials") {
             // Keycloak looks at the switch of what is called a password alone.
             let temporary = flag(given, "temporary") == Some(true) && text(given, "type") == Some(PASSWORD);
             let hashed = (text(given, "secretData"), text(given, "credentialData"));
