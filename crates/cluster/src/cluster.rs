@@ -36,8 +36,8 @@ pub struct Settings {
     pub timing: Timing,
     /// The database behind the maps. Default: none; then memory and disks are all there is.
     pub backing: Option<Arc<dyn Backing>>,
-    /// Where Raft, its log and the connections to peers run; one thread of their own does best (record 29). Default:
-    /// where the maps are opened.
+    /// Where Raft, its log and the connections to peers run; one thread of their own does best
+    /// (`docs/decisions/0027-runtime-threads.md`). Default: where the maps are opened.
     pub runtime: Option<Handle>,
 }
 

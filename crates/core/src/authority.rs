@@ -10,7 +10,7 @@
 //! caller does is giving it to himself, and asks [`Authority::covers`].
 //!
 //! `manage-realm` needs no gift: its holder decides how people prove who they are, and so may be anybody in his realm
-//! (decision record 20).
+//! (`docs/decisions/0020-manage-realm-is-full-control.md`).
 
 mod rights;
 

@@ -1,4 +1,5 @@
-//! Counters of HOTP devices (RFC 4226): the database alone knows them (record 34).
+//! Counters of HOTP devices (RFC 4226): the database alone knows them.
+//! See `docs/decisions/0034-hotp-counter-in-the-database.md`.
 //!
 //! Moving one is not told to the log, so the counter in a cached credential may be of the past.
 

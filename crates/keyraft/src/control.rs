@@ -2,7 +2,7 @@
 //!
 //! `keyraft cluster …` connects to it, writes one line of JSON and reads one. The folder around it is its
 //! owner's alone, and the kernel tells who connects: the owner of the folder, or root. So there is no port, no
-//! password and nothing to configure (see the decision record 0014).
+//! password and nothing to configure (see `docs/decisions/0014-control-socket.md`).
 
 use std::{
     fs::{self, DirBuilder, Permissions},

@@ -1,7 +1,8 @@
 //! The write-ahead log: every change of the log is on disk before anybody hears that it is done.
 //!
 //! Its records lie one behind the other in files that were filled with zeros before: then a sync moves records alone,
-//! and the file system has nothing of its own to write (record 24). One thread writes and syncs, many writes at a time.
+//! and the file system has nothing of its own to write. One thread writes and syncs, many writes at a time.
+//! See `docs/decisions/0024-write-ahead-log.md`.
 
 use std::{
     collections::VecDeque,

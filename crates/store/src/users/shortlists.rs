@@ -1,4 +1,5 @@
-//! Shortlists: for each start that very many names have, the first people who have it, by user name (record 35).
+//! Shortlists: for each start that very many names have, the first people who have it, by user name.
+//! See `docs/decisions/0035-user-search-prefix-cache.md`.
 //!
 //! No index tells them: one by last name has the hundred thousand who begin with "Ma" in another order than a page. Who
 //! writes a user leaves the lists alone and notes his names (`namings`); [`tend`] works those in, and makes lists where
