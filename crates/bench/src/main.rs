@@ -12,7 +12,6 @@ mod cluster;
 mod crowd;
 mod http;
 mod import;
-mod least;
 mod measure;
 mod peer;
 mod people;
@@ -23,7 +22,7 @@ mod setup;
 mod table;
 mod worker;
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Result, ensure};
 use clap::{Args, Parser, Subcommand};
@@ -51,13 +50,11 @@ struct Cli {
 /// What else can be measured.
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// What three nodes do together.
+    /// Measure a cluster of three nodes.
     Cluster(cluster::Options),
-    /// How fast people come in from an export, and what an administrator waits for once they are there.
+    /// Measure the import of a large realm, then user searches in it.
     Import(import::Options),
-    /// Be a peer that does the least that a browser login can cost, and print `URL,PID`.
-    Least,
-    /// Be one of them.
+    /// Run one node of the cluster benchmark.
     #[command(hide = true)]
     Node(cluster::log::Place),
 }
@@ -100,7 +97,7 @@ struct Options {
     /// Administrator of servers that are set up.
     #[arg(long, default_value = "admin")]
     admin: String,
-    /// His password.
+    /// The administrator's password.
     #[arg(long, default_value = "admin")]
     password: String,
 }
@@ -111,9 +108,9 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> Result<()> {
     let cli = Cli::parse();
-    // The load generator shares the machine with what it measures; a node and a peer are what is measured.
+    // The load generator shares the machine with what it measures; a node is what is measured.
     let mut runtime = match cli.verb {
-        Some(Verb::Node(_) | Verb::Least) => tokio::runtime::Builder::new_multi_thread(),
+        Some(Verb::Node(_)) => tokio::runtime::Builder::new_multi_thread(),
         Some(Verb::Cluster(_) | Verb::Import(_)) | None => tokio::runtime::Builder::new_current_thread(),
     };
     let runtime = runtime.enable_all().build()?;
@@ -123,7 +120,6 @@ fn main() -> Result<()> {
             let log = log.worker_threads(1).enable_all().build()?;
             runtime.block_on(cluster::log::serve(place, log.handle().clone()))
         }
-        Some(Verb::Least) => runtime.block_on(least::serve()),
         Some(Verb::Import(options)) => runtime.block_on(import::run(&options)),
         Some(Verb::Cluster(options)) => runtime.block_on(cluster::run(options)),
         None => runtime.block_on(run(cli.options)),
@@ -132,9 +128,8 @@ fn main() -> Result<()> {
 
 async fn run(options: Options) -> Result<()> {
     let admin = (options.admin.as_str(), options.password.as_str());
-    let work = Arc::new(Work::new()?);
-    let bare = work.alone();
-    say(&format!("{}; bare costs on one of them:", process::machine()));
+    let bare = Work::new()?.measure();
+    say(&format!("{}; CPU time of single operations:", process::machine()));
     for (name, micros) in bare.rows() {
         say(&format!("  {name:<48} {micros:>9.1} µs  {:>8.0}/s", 1e6 / micros));
     }
@@ -143,7 +138,7 @@ async fn run(options: Options) -> Result<()> {
     if let Some(binary) = &options.server {
         let (started, took) = Server::start(binary, admin).await?;
         say(&format!(
-            "start to first token: {} ms at first, {} ms later",
+            "start to first token: {} ms on the first start, {} ms on a restart",
             took.first.as_millis(),
             took.again.as_millis()
         ));
@@ -153,7 +148,7 @@ async fn run(options: Options) -> Result<()> {
     ensure!(!peers.is_empty(), "nothing to measure: name a --server or a --peer");
     let scenarios: Vec<_> =
         Scenario::ALL.into_iter().filter(|one| one.name.contains(&options.only)).collect();
-    let providers = providers(&peers, &scenarios, &options, &work).await?;
+    let providers = providers(&peers, &scenarios, &options).await?;
     let growth = match peers.first() {
         Some(first) if options.sessions > 0 => Some(grow(first, admin, &options).await?),
         _ => None,
@@ -168,12 +163,7 @@ async fn run(options: Options) -> Result<()> {
 }
 
 /// Sets all of them up and runs every scenario against them. What one cannot do has no rate.
-async fn providers(
-    peers: &[Peer],
-    scenarios: &[Scenario],
-    options: &Options,
-    work: &Arc<Work>,
-) -> Result<Vec<Provider>> {
+async fn providers(peers: &[Peer], scenarios: &[Scenario], options: &Options) -> Result<Vec<Provider>> {
     tokio::time::sleep(Duration::from_secs_f64(options.idle)).await;
     let idle: Vec<f64> = peers.iter().map(|peer| process::resident_bytes(peer.pid)).collect::<Result<_>>()?;
     let mut contenders = Vec::new();
@@ -190,7 +180,7 @@ async fn providers(
     let mut rates = vec![Vec::new(); peers.len()];
     for scenario in scenarios {
         say(&format!("\n{}", scenario.name));
-        let came = measure::run(*scenario, &contenders, pace, work).await;
+        let came = measure::run(*scenario, &contenders, pace).await;
         for ((peer, measured), rates) in peers.iter().zip(came).zip(&mut rates) {
             let told =
                 measured.as_ref().map_or_else(|error| format!("not measured: {error:#}"), Measured::told);
@@ -210,7 +200,7 @@ async fn grow(peer: &Peer, admin: (&str, &str), options: &Options) -> Result<Gro
     for (sessions, bytes) in [(0.0, growth.before)].iter().chain(&growth.points) {
         say(&format!("  {:>9} sessions: {:>7.1} MiB resident", count(*sessions), bytes / 1_048_576.0));
     }
-    say(&format!("  {:.0} bytes for each session with two clients", growth.slope()));
+    say(&format!("  {:.0} bytes per session with two clients", growth.slope()));
     Ok(growth)
 }
 

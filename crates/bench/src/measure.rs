@@ -8,17 +8,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use tokio::{sync::Mutex, task::JoinSet};
 
-use crate::{
-    bare::{Bare, Work},
-    process,
-    scenario::{Goal, Operation, Scenario},
-    setup::Target,
-    table::count,
-    worker::Worker,
-};
-
-/// What Keyraft's threads are called that hash passwords and do nothing else.
-const HASHING: &str = "password-hash";
+use crate::{process, scenario::Scenario, setup::Target, table::count, worker::Worker};
 
 /// How a scenario is run.
 #[derive(Clone, Copy, Debug)]
@@ -49,18 +39,14 @@ pub(crate) struct Measured {
     pub(crate) worst: f64,
     /// Operations per second of the clock in the best round: how busy it was.
     pub(crate) per_second: f64,
-    /// What was to be reached in the best round.
-    pub(crate) goal: Option<f64>,
 }
 
 impl Measured {
     /// In words.
     pub(crate) fn told(&self) -> String {
-        let Self { per_cpu_second: rate, worst, per_second, goal } = self;
-        let goal =
-            goal.map_or_else(String::new, |goal| format!("  {:>4.0} % of the goal", 100.0 * rate / goal));
+        let Self { per_cpu_second: rate, worst, per_second } = self;
         format!(
-            "{:>8} per CPU-second ({} at worst) {:>9.1} µs  {per_second:>7.0}/s wall{goal}",
+            "{:>8} per CPU-second ({} at worst) {:>9.1} µs  {per_second:>7.0}/s wall",
             count(*rate),
             count(*worst),
             1e6 / rate
@@ -72,12 +58,7 @@ impl Measured {
 /// of them alike.
 ///
 /// For each the first operation that failed, if one did: a rate with failures in it means nothing.
-pub(crate) async fn run(
-    scenario: Scenario,
-    contenders: &[Contender],
-    pace: Pace,
-    work: &Arc<Work>,
-) -> Vec<Result<Measured>> {
+pub(crate) async fn run(scenario: Scenario, contenders: &[Contender], pace: Pace) -> Vec<Result<Measured>> {
     let mut all = Vec::new();
     for contender in contenders {
         all.push(Runner::start(scenario, contender, pace).await);
@@ -85,7 +66,7 @@ pub(crate) async fn run(
     for _ in 0..pace.rounds {
         for runner in &mut all {
             if let Ok(running) = runner
-                && let Err(error) = running.round(pace.round, work).await
+                && let Err(error) = running.round(pace.round).await
             {
                 *runner = Err(error);
             }
@@ -96,7 +77,6 @@ pub(crate) async fn run(
 
 /// One scenario at one contender.
 struct Runner {
-    scenario: Scenario,
     pids: Vec<u32>,
     workers: Vec<Arc<Mutex<Worker>>>,
     best: Measured,
@@ -111,27 +91,18 @@ impl Runner {
         }
         round(&workers, pace.warm_up).await?;
         let best = Measured { worst: f64::INFINITY, ..Measured::default() };
-        Ok(Self { scenario, pids: contender.pids.clone(), workers, best })
+        Ok(Self { pids: contender.pids.clone(), workers, best })
     }
 
-    /// Where there is a goal, bare work is done beside it, because the goal is as high as the machine is fast. Of a sign-in,
-    /// what its hash costs is read off the server's own threads: hashes on all cores at once take longer than one alone.
-    async fn round(&mut self, span: Duration, work: &Arc<Work>) -> Result<()> {
-        let (cpu, hashed, began) = (self.spent()?, self.spent_hashing()?, Instant::now());
-        let (done, bare) = match self.scenario.goal {
-            Goal::None => (round(&self.workers, span).await, None),
-            _ => work.beside(round(&self.workers, span)).await.map(|(done, bare)| (done, Some(bare)))?,
-        };
-        let (done, cpu, wall) = (done? as f64, self.spent()? - cpu, began.elapsed().as_secs_f64());
-        let hashed = self.spent_hashing()? - hashed;
+    /// Runs one round and records it if it is the best or the worst so far.
+    async fn round(&mut self, span: Duration) -> Result<()> {
+        let (cpu, began) = (self.spent()?, Instant::now());
+        let done = round(&self.workers, span).await? as f64;
+        let (cpu, wall) = (self.spent()? - cpu, began.elapsed().as_secs_f64());
         ensure!(cpu > 0.1, "{:?} spent {cpu:.2} s on {done} operations: are they the provider's?", self.pids);
         let rate = done / cpu;
         if rate > self.best.per_cpu_second {
-            let is_sign_in = self.scenario.operation == Operation::BrowserLogin && hashed > 0.0;
-            let bare = bare
-                .map(|bare| Bare { hash: if is_sign_in { hashed / done * 1e6 } else { bare.hash }, ..bare });
-            let goal = bare.and_then(|bare| self.scenario.goal.rate(&bare));
-            self.best = Measured { per_cpu_second: rate, per_second: done / wall, goal, ..self.best };
+            self.best = Measured { per_cpu_second: rate, per_second: done / wall, ..self.best };
         }
         self.best.worst = self.best.worst.min(rate);
         Ok(())
@@ -139,10 +110,6 @@ impl Runner {
 
     fn spent(&self) -> Result<f64> {
         self.pids.iter().map(|pid| process::cpu_seconds(*pid)).sum()
-    }
-
-    fn spent_hashing(&self) -> Result<f64> {
-        self.pids.iter().map(|pid| process::cpu_seconds_of(*pid, HASHING)).sum()
     }
 }
 

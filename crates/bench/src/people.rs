@@ -66,11 +66,11 @@ pub(crate) async fn ask(server: &Peer, admin: (&str, &str), users: usize) -> Res
 
     for letters in 1..=5 {
         let what = format!("a page of 100 by the first {letters} letters of a name");
-        desk.time(&what, 20, begins(letters)).await?;
+        desk.time(&what, begins(letters)).await?;
     }
-    desk.time("a page of 100 by a user name", 20, |number| page(&username(number))).await?;
-    desk.time("how many there are", 5, |_| "users/count".to_owned()).await?;
-    desk.time("one by his id", 2, |number| format!("users/{}", ids[number % ids.len()])).await
+    desk.time("a page of 100 by username", |number| page(&username(number))).await?;
+    desk.time("user count", |_| "users/count".to_owned()).await?;
+    desk.time("one user by id", |number| format!("users/{}", ids[number % ids.len()])).await
 }
 
 /// An administrator who asks one question after the other.
@@ -101,7 +101,7 @@ impl<'a> Desk<'a> {
         answer.ok().with_context(|| path.to_owned())?.json()
     }
 
-    async fn time(&mut self, what: &str, goal: u64, path: impl Fn(usize) -> String) -> Result<()> {
+    async fn time(&mut self, what: &str, path: impl Fn(usize) -> String) -> Result<()> {
         self.sign_in().await?;
         let (before, counted) = TIMES;
         for number in 0..before {
@@ -117,7 +117,7 @@ impl<'a> Desk<'a> {
         took.sort_unstable();
         let millis = |took: Duration| took.as_secs_f64() * 1e3;
         say(&format!(
-            "  {what}: {:.2} ms, {:.2} ms of 99 in 100, {goal} ms wanted; {:.2} ms of the server's processor time",
+            "  {what}: p50 {:.2} ms, p99 {:.2} ms, server CPU time {:.2} ms",
             millis(took[counted / 2]),
             millis(took[counted * 99 / 100]),
             cpu * 1e3

@@ -32,14 +32,6 @@ pub(crate) fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
     seconds(&std::fs::read_to_string(format!("/proc/{pid}/stat")).context("no such process")?)
 }
 
-/// CPU time of a process's threads of that name, in seconds; 0 where it has none.
-pub(crate) fn cpu_seconds_of(pid: u32, threads: &str) -> anyhow::Result<f64> {
-    let all = std::fs::read_dir(format!("/proc/{pid}/task")).context("no such process")?;
-    // One that has ended meanwhile has no file any more.
-    let stats = all.flatten().filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok());
-    stats.filter(|stat| stat.contains(&format!(" ({threads}) "))).map(|stat| seconds(&stat)).sum()
-}
-
 fn seconds(stat: &str) -> anyhow::Result<f64> {
     // The name stands in parentheses and may hold anything.
     let rest = stat.rsplit_once(") ").context("unreadable stat")?.1;

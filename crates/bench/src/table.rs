@@ -37,52 +37,44 @@ impl Findings {
         let (first, others) = names.split_first().unwrap_or((&"", &[]));
         let heads = others.iter().fold(String::new(), |heads, name| heads + " " + name + " |");
         let rules = "---:|".repeat(others.len());
-        writeln!(text, "| operations per CPU-second | {first} | goal |{heads}")?;
-        writeln!(text, "|---|---:|---:|{rules}")?;
+        writeln!(text, "| Operations per CPU-second | {first} |{heads}")?;
+        writeln!(text, "|---|---:|{rules}")?;
         for (row, scenario) in self.scenarios.iter().enumerate() {
             let mut rates = self.providers.iter().map(|provider| provider.rates[row]);
             let first = rates.next().flatten();
-            let goal = first.and_then(|measured| measured.goal).map_or_else(String::new, count);
             let ours = first.map(|measured| measured.per_cpu_second);
             let theirs: String =
                 rates.map(|other| against(ours, other.map(|measured| measured.per_cpu_second))).collect();
-            writeln!(
-                text,
-                "| {} | {} | {goal} |{theirs}",
-                scenario.name,
-                ours.map_or_else(|| "–".into(), count)
-            )?;
+            writeln!(text, "| {} | {} |{theirs}", scenario.name, ours.map_or_else(|| "–".into(), count))?;
         }
-        let cells = |goal: &str, bytes: fn(&Provider) -> f64| -> String {
-            let mut cells = self.providers.iter().map(bytes).map(mib);
-            let first = cells.next().unwrap_or_default();
-            format!(
-                "{first} | {goal} |{}",
-                cells.fold(String::new(), |cells, cell| cells + " " + &cell + " |")
-            )
+        let cells = |bytes: fn(&Provider) -> f64| -> String {
+            let cells = self.providers.iter().map(bytes).map(mib);
+            cells.fold(String::new(), |cells, cell| cells + " " + &cell + " |")
         };
-        let (idle, after) = (cells("40 MiB", |it| it.resident.0), cells("", |it| it.resident.1));
-        writeln!(text, "| resident memory, idle | {idle}\n| resident memory after all this | {after}")?;
+        writeln!(text, "| resident memory, idle |{}", cells(|it| it.resident.0))?;
+        writeln!(text, "| resident memory after the run |{}", cells(|it| it.resident.1))?;
         let rest = " |".repeat(others.len());
         if let Some(growth) = &self.growth {
             let (from, to) = growth.range();
             let name = format!(
-                "bytes for each session more with two clients, from {} to {} of them",
+                "resident bytes per additional session with two clients, from {} to {} sessions",
                 count(from),
                 count(to)
             );
-            writeln!(text, "| {name} | {} | 600 |{rest}", count(growth.slope()))?;
+            writeln!(text, "| {name} | {} |{rest}", count(growth.slope()))?;
         }
         if let Some(StartUp { first, again }) = self.start_up {
             writeln!(
                 text,
-                "| first start to first token, keys and tables made | {} ms | 1,000 ms |{rest}",
+                "| first start to first token (creates keys and tables) | {} ms |{rest}",
                 first.as_millis()
             )?;
-            writeln!(text, "| later start to first token | {} ms | 300 ms |{rest}", again.as_millis())?;
+            writeln!(text, "| restart to first token | {} ms |{rest}", again.as_millis())?;
         }
-        let bare = self.bare.rows().map(|(name, micros)| format!("{name}: {}", duration(micros)));
-        write!(text, "\n{}. Bare costs there: {}.\n", process::machine(), bare.join("; "))?;
+        writeln!(text, "\nHardware: {}. CPU time of single operations on it:\n", process::machine())?;
+        for (name, micros) in self.bare.rows() {
+            writeln!(text, "- {name}: {}", duration(micros))?;
+        }
         Ok(text)
     }
 }
@@ -127,5 +119,34 @@ mod tests {
         assert_eq!([duration(641.2), duration(12_345.0)], ["641 µs", "12.3 ms"]);
         assert_eq!(against(Some(100.0), Some(40.0)), " 40 (2.5×) |");
         assert_eq!(against(Some(100.0), None), " – |");
+    }
+
+    #[test]
+    fn every_row_has_one_cell_per_provider() {
+        let provider = |name: &str, per_cpu_second| Provider {
+            name: name.to_owned(),
+            rates: vec![Some(Measured { per_cpu_second, ..Measured::default() })],
+            resident: (1_048_576.0, 2_097_152.0),
+        };
+        let findings = Findings {
+            bare: Bare::default(),
+            start_up: None,
+            scenarios: vec![Scenario::ALL[0]],
+            providers: vec![provider("one", 100.0), provider("two", 40.0)],
+            growth: None,
+        };
+
+        let text = findings.markdown().expect("text");
+
+        assert_eq!(
+            text.lines().take_while(|line| !line.is_empty()).collect::<Vec<_>>(),
+            [
+                "| Operations per CPU-second | one | two |",
+                "|---|---:|---:|",
+                "| client_credentials, RS256 | 100 | 40 (2.5×) |",
+                "| resident memory, idle | 1 MiB | 1 MiB |",
+                "| resident memory after the run | 2 MiB | 2 MiB |",
+            ]
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! Runs the benchmark against the binary as it is shipped, and keeps the tables of its numbers.
+//! Runs the benchmark against the profile-guided build and updates the tables in `docs/performance.md`.
 
 use std::process::Command;
 
@@ -10,21 +10,23 @@ use crate::{
     postgres::Postgres,
 };
 
-const BEGIN: &str = "<!-- bench: cargo xtask bench --write-readme -->";
+/// The page that holds both tables.
+const PAGE: &str = "docs/performance.md";
+const SERVER_BEGIN: &str = "<!-- bench: cargo xtask bench --write-docs -->";
+const CLUSTER_BEGIN: &str = "<!-- bench: cargo xtask bench cluster --write-docs -->";
 const END: &str = "<!-- /bench -->";
-const WRITE_README: &str = "--write-readme";
+/// The option that writes the table into [`PAGE`], followed by its aliases.
+const WRITE_OPTIONS: [&str; 3] = ["--write-docs", "--write-readme", "--write-architecture"];
 
-/// Where the table of several nodes is, and the option that has it replaced.
-const ARCHITECTURE_BEGIN: &str = "<!-- bench: cargo xtask bench cluster --write-architecture -->";
-const WRITE_ARCHITECTURE: &str = "--write-architecture";
 /// The other log that several nodes are measured beside: outside the workspace, so that no build waits for it.
 const OTHER_LOG: &str = "crates/bench/peers/hiqlite/Cargo.toml";
 
-/// Builds the server, and runs `crates/bench` with `options` on it. Further peers are among the options; with
-/// `--write-readme` the table replaces the one in the README. Behind `cluster` it is about several nodes, and
-/// `--write-architecture` does the same in ARCHITECTURE.md. Behind `import` it is about importing a crowd.
+/// Builds the server and runs `crates/bench` against it with `options`.
+///
+/// A first word `cluster` measures three nodes, and `import` a large realm. Except with `import`, `--write-docs`
+/// replaces the matching table in [`PAGE`].
 pub(crate) fn run(options: &[String]) -> Result<()> {
-    let server = dist::run()?;
+    let server = dist::profile_guided()?;
     has_no_switches(&std::fs::read(&server)?)?;
     let mut bench = dist::measuring(&dist::guided("bench")?);
     match options {
@@ -37,7 +39,7 @@ pub(crate) fn run(options: &[String]) -> Result<()> {
             let database = needs::postgres().map(|binaries| Postgres::start(&binaries));
             let database = database.unwrap_or_else(|why| bail!("servers share a database: {why}"))?;
             bench.arg("--server").arg(server).args(["--database", &database.url()]);
-            measured(&mut bench, options, WRITE_ARCHITECTURE, ("ARCHITECTURE.md", ARCHITECTURE_BEGIN))
+            measured(&mut bench, options, CLUSTER_BEGIN)
         }
         [verb, options @ ..] if verb == "import" => {
             bench.arg(verb).arg("--server").arg(server).args(options);
@@ -47,22 +49,26 @@ pub(crate) fn run(options: &[String]) -> Result<()> {
         }
         options => {
             bench.arg("--server").arg(server);
-            measured(&mut bench, options, WRITE_README, ("README.md", BEGIN))
+            measured(&mut bench, options, SERVER_BEGIN)
         }
     }
 }
 
-/// Runs it, and writes its table where `write` among the options asks for that.
-fn measured(bench: &mut Command, options: &[String], write: &str, place: (&str, &str)) -> Result<()> {
+/// Runs the benchmark and, if `options` ask for it, writes its table after the marker `begin`.
+fn measured(bench: &mut Command, options: &[String], begin: &str) -> Result<()> {
     let table = std::env::temp_dir().join(format!("keyraft-bench-{}.md", std::process::id()));
-    bench.arg("--markdown").arg(&table).args(options.iter().filter(|option| *option != write));
+    bench.arg("--markdown").arg(&table).args(options.iter().filter(|option| !is_write_option(option)));
     command::run(bench)?;
     let text = std::fs::read_to_string(&table).context("the benchmark left no table")?;
     std::fs::remove_file(&table)?;
-    if options.iter().any(|option| option == write) {
-        write_down(&text, place)?;
+    if options.iter().any(|option| is_write_option(option)) {
+        write_down(&text, begin)?;
     }
     Ok(())
+}
+
+fn is_write_option(option: &str) -> bool {
+    WRITE_OPTIONS.contains(&option)
 }
 
 /// The other log with its version.
@@ -82,11 +88,10 @@ fn has_no_switches(binary: &[u8]) -> Result<()> {
     Ok(())
 }
 
-fn write_down(table: &str, (file, begin): (&str, &str)) -> Result<()> {
-    let path = root().join(file);
+fn write_down(table: &str, begin: &str) -> Result<()> {
+    let path = root().join(PAGE);
     let text = std::fs::read_to_string(&path)?;
-    let fresh =
-        replaced(&text, begin, table).with_context(|| format!("{file} has no place for the table"))?;
+    let fresh = replaced(&text, begin, table).with_context(|| format!("{PAGE} lacks the marker {begin}"))?;
     std::fs::write(&path, fresh).with_context(|| format!("cannot write {}", path.display()))
 }
 
@@ -112,11 +117,25 @@ mod tests {
     }
 
     #[test]
-    fn the_table_is_replaced_and_nothing_else() {
-        let text = format!("a\n{BEGIN}\nold\n{END}\nb\n");
-        let fresh = replaced(&text, BEGIN, "| x |\n").expect("both marks");
+    fn write_docs_and_its_aliases_are_recognized() {
+        assert!(["--write-docs", "--write-readme", "--write-architecture"].into_iter().all(is_write_option));
+        assert!(!is_write_option("--warm-up"));
+    }
 
-        assert_eq!(fresh, format!("a\n{BEGIN}\n| x |\n{END}\nb\n"));
-        assert_eq!(replaced("no marks", BEGIN, "| x |"), None);
+    #[test]
+    fn the_performance_page_has_markers_for_both_tables() {
+        let page = std::fs::read_to_string(root().join(PAGE)).expect("the page");
+
+        assert!(replaced(&page, SERVER_BEGIN, "").is_some());
+        assert!(replaced(&page, CLUSTER_BEGIN, "").is_some());
+    }
+
+    #[test]
+    fn the_table_is_replaced_and_nothing_else() {
+        let text = format!("a\n{SERVER_BEGIN}\nold\n{END}\nb\n");
+        let fresh = replaced(&text, SERVER_BEGIN, "| x |\n").expect("both marks");
+
+        assert_eq!(fresh, format!("a\n{SERVER_BEGIN}\n| x |\n{END}\nb\n"));
+        assert_eq!(replaced("no marks", SERVER_BEGIN, "| x |"), None);
     }
 }

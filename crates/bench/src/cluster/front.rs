@@ -1,10 +1,9 @@
-//! Three whole servers over one database, and what their front doors let through.
+//! Measures token refreshes over HTTP on three complete servers that share a database.
 
 use std::{
     net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -12,12 +11,11 @@ use anyhow::{Context as _, Result, bail};
 use serde_json::json;
 
 use crate::{
-    bare::Work,
     http::Http,
     measure::{self, Contender, Measured, Pace},
     peer::Peer,
     process, say,
-    scenario::{Goal, Operation, Scenario},
+    scenario::{Operation, Scenario},
     setup::{self, ES256, Target},
     table::count,
 };
@@ -44,8 +42,8 @@ impl Front {
     /// Names and numbers, for tables.
     pub(crate) fn rows(&self) -> [(&'static str, Measured); 2] {
         [
-            ("refreshes/s at the front doors of three servers, ES256, two signatures each", self.kept),
-            ("the same in a realm that revokes refresh tokens: each a synced command", self.rotated),
+            ("refreshes/s over HTTP on three servers, ES256, two signatures each", self.kept),
+            ("refreshes/s with `revokeRefreshToken`, one fsynced command each", self.rotated),
         ]
     }
 }
@@ -64,7 +62,7 @@ pub(crate) async fn measure(
     servers.ready().await?;
     let pids: Vec<u32> = servers.nodes.iter().map(|(node, _)| node.id()).collect();
     let pace = Pace { connections: CONNECTIONS, warm_up: round, round, rounds };
-    let (work, mut came) = (Arc::new(Work::new()?), Vec::new());
+    let mut came = Vec::new();
     for (name, revokes) in [("bench-kept", false), ("bench-rotated", true)] {
         let first = Peer { name: name.to_owned(), url: servers.nodes[0].1.clone(), pid: pids[0] };
         let realm = json!({
@@ -74,11 +72,10 @@ pub(crate) async fn measure(
         let target = setup::realm(&first, ADMIN, realm).await?;
         let targets = servers.nodes.iter().map(|(_, url)| target.moved(PUBLIC, url));
         let targets = targets.collect::<Result<Vec<Target>>>()?;
-        let scenario =
-            Scenario { name: "refresh", operation: Operation::Refresh, client: ES256, goal: Goal::None };
+        let scenario = Scenario { name: "refresh", operation: Operation::Refresh, client: ES256 };
         let contender = Contender { targets, pids: pids.clone() };
-        let measured = measure::run(scenario, &[contender], pace, &work).await.remove(0)?;
-        say(&format!("{name}: {} refreshes/s at three front doors", count(measured.per_second)));
+        let measured = measure::run(scenario, &[contender], pace).await.remove(0)?;
+        say(&format!("{name}: {} refreshes/s on three servers", count(measured.per_second)));
         came.push(measured);
     }
     let [kept, rotated] = came[..] else { bail!("two realms were measured") };

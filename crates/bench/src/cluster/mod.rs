@@ -112,7 +112,7 @@ async fn measure(options: &Options, on_disk: &PathBuf, in_memory: &PathBuf) -> R
     for disk in &options.disks {
         findings.disks.push((disk.name.clone(), syncs::median(&disk.folder)?));
     }
-    say(&format!("{} µs for a bare sync of 4 KiB here; load {}", findings.sync.as_micros(), findings.load));
+    say(&format!("{} µs per fsync of 4 KiB; load {}", findings.sync.as_micros(), findings.load));
     let own = Program {
         name: "Keyraft".to_owned(),
         binary: std::env::current_exe()?,
@@ -137,7 +137,7 @@ async fn measure(options: &Options, on_disk: &PathBuf, in_memory: &PathBuf) -> R
             }
             if kept == Kept::Disk {
                 let steady = best(&mut group, 64, STEADY, options).await?;
-                say(&format!("{}, 64 writers held to {STEADY}: {}", program.name, steady.told()));
+                say(&format!("{}, 64 writers limited to {STEADY}: {}", program.name, steady.told()));
                 logged.steady = Some(steady);
                 let kills = if at == 0 { options.kills } else { options.kills_of_peers };
                 logged.failovers = failovers(&mut group, kills).await?;
@@ -165,7 +165,13 @@ async fn on(disk: &Disk, program: &Program, options: &Options) -> Result<(Rate, 
     let (most, steady) =
         (best(&mut group, 64, 0, options).await?, best(&mut group, 64, STEADY, options).await?);
     group.end().await?;
-    say(&format!("{} on {}, 64 writers: {}, held: {}", program.name, disk.name, most.told(), steady.told()));
+    say(&format!(
+        "{} on {}, 64 writers: {}, rate-limited: {}",
+        program.name,
+        disk.name,
+        most.told(),
+        steady.told()
+    ));
     Ok((most, steady))
 }
 

@@ -13,13 +13,6 @@ use super::{
 };
 use crate::{process, table::count};
 
-/// Commands per second that are to be reached with 64 writers, synced and over TLS.
-const GOAL: &str = "20,000";
-/// What they are to take at that rate.
-const STEADY_GOAL: &str = "20,000, p99 ≤ 3 ms";
-/// What a lost leader may cost, 99 times of 100.
-const FAILOVER_GOAL: &str = "p99 ≤ 1,500 ms";
-
 /// Everything that one run found out.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
@@ -92,7 +85,7 @@ impl Logged {
             return "–".to_owned();
         };
         let told = [median, most, last].map(|took| count(took.as_secs_f64() * 1e3)).join(" / ");
-        format!("{told} ms of {}", self.failovers.len())
+        format!("{told} ms ({} kills)", self.failovers.len())
     }
 }
 
@@ -106,58 +99,56 @@ impl Findings {
         let (first, others) =
             self.logs.split_first().map_or(("", &[][..]), |(one, all)| (one.name.as_str(), all));
         let heads = others.iter().fold(String::new(), |heads, log| heads + " " + &log.name + " |");
-        writeln!(text, "| three nodes, TLS between them | {first} | goal |{heads}")?;
-        writeln!(text, "|---|---:|---:|{}", "---:|".repeat(others.len()))?;
-        let mut row = |what: &str, goal: &str, cell: &dyn Fn(&Logged) -> Option<String>| {
-            let mut cells = self.logs.iter().map(|log| cell(log).unwrap_or_else(|| "–".to_owned()));
-            let first = cells.next().unwrap_or_default();
-            let rest = cells.fold(String::new(), |rest, cell| rest + " " + &cell + " |");
-            writeln!(text, "| {what} | {first} | {goal} |{rest}")
+        writeln!(text, "| Three nodes with TLS | {first} |{heads}")?;
+        writeln!(text, "|---|---:|{}", "---:|".repeat(others.len()))?;
+        let mut row = |what: &str, cell: &dyn Fn(&Logged) -> Option<String>| {
+            let cells = self.logs.iter().map(|log| cell(log).unwrap_or_else(|| "–".to_owned()));
+            let cells = cells.fold(String::new(), |cells, cell| cells + " " + &cell + " |");
+            writeln!(text, "| {what} |{cells}")
         };
         for (kept, what) in [
-            (Kept::Disk, "synced to disk"),
-            (Kept::Memory, "the same files in memory"),
-            (Kept::Process, "no files at all"),
+            (Kept::Disk, "fsynced to disk"),
+            (Kept::Memory, "log files on tmpfs"),
+            (Kept::Process, "no log files"),
         ] {
             for writers in WRITERS {
-                let goal = if (kept, writers) == (Kept::Disk, 64) { GOAL } else { "" };
                 let plural = if writers == 1 { "" } else { "s" };
                 let what = format!("commands/s, {what}, {writers} writer{plural} (p50 / p99 / p99.9)");
-                row(&what, goal, &|log| log.rate(kept, writers).map(Rate::told))?;
+                row(&what, &|log| log.rate(kept, writers).map(Rate::told))?;
             }
         }
         let held = format!(
-            "commands/s, synced to disk, 64 writers held to {} (p50 / p99 / p99.9)",
+            "commands/s, fsynced to disk, 64 writers limited to {} (p50 / p99 / p99.9)",
             count(STEADY.into())
         );
-        row(&held, STEADY_GOAL, &|log| log.steady.map(|rate| rate.told()))?;
+        row(&held, &|log| log.steady.map(|rate| rate.told()))?;
         for (at, (name, sync)) in self.disks.iter().enumerate() {
             let on = |log: &Logged| log.disks.get(at).copied();
-            let what =
-                format!("commands/s, synced to {name}, where a bare sync takes {}, 64 writers", took(*sync));
-            row(&what, GOAL, &|log| on(log).map(|(most, _)| most.told()))?;
-            let held = format!("the same held to {}", count(STEADY.into()));
-            row(&held, STEADY_GOAL, &|log| on(log).map(|(_, steady)| steady.told()))?;
+            let what = format!("commands/s, fsynced to {name} (one fsync: {}), 64 writers", took(*sync));
+            row(&what, &|log| on(log).map(|(most, _)| most.told()))?;
+            let held =
+                format!("commands/s, fsynced to {name}, 64 writers limited to {}", count(STEADY.into()));
+            row(&held, &|log| on(log).map(|(_, steady)| steady.told()))?;
         }
-        row("CPU time of all nodes for 10,000 synced commands, 64 writers", "", &Logged::cpu)?;
-        let killed = "leader killed to next command (median / p99 / longest)";
-        row(killed, FAILOVER_GOAL, &|log| Some(log.failover()))?;
+        row("CPU time of all nodes per 10,000 fsynced commands, 64 writers", &Logged::cpu)?;
+        let killed = "failover: leader killed to next command (p50 / p99 / max)";
+        row(killed, &|log| Some(log.failover()))?;
         let bytes = |log: &Logged| {
             log.bytes.map(|(own, all)| format!("{} accounted, {} resident", count(own), count(all)))
         };
-        row("bytes for each session with two clients, at the leader", "", &bytes)?;
+        row("bytes per session with two clients, on the leader", &bytes)?;
         if let Some(front) = &self.front {
             let rest = " |".repeat(others.len());
             for (what, rate) in front.rows() {
                 let (all, cpu) = (count(rate.per_second), count(rate.per_cpu_second));
-                writeln!(text, "| {what} | {all} ({cpu} per CPU-second) | |{rest}")?;
+                writeln!(text, "| {what} | {all} ({cpu} per CPU-second) |{rest}")?;
             }
         }
         let (machine, sync, load) = (process::machine(), took(self.sync), &self.load);
         write!(
             text,
-            "\n{machine}, for the nodes and whoever asks them; a bare sync of 4 KiB takes {sync} there. Load when it \
-             began: {load}. A command carries {VALUE} bytes.\n"
+            "\nHardware: {machine}, shared by the nodes and the load generator. One fsync of 4 KiB takes {sync}.\n\
+             Load average at the start: {load}. A command carries {VALUE} bytes.\n"
         )?;
         Ok(text)
     }
@@ -184,7 +175,7 @@ mod tests {
         let logged = Logged { failovers, rates: vec![(Kept::Disk, 64, rate)], ..Logged::new("it") };
 
         assert_eq!(rate.told(), "20,000 (1.23 ms / 2.90 ms / 31 ms)");
-        assert_eq!(logged.failover(), "510 / 1,000 / 1,000 ms of 100");
+        assert_eq!(logged.failover(), "510 / 1,000 / 1,000 ms (100 kills)");
         assert_eq!(logged.cpu().as_deref(), Some("0.50 s"));
         assert_eq!(Logged::new("none").failover(), "–");
     }
@@ -196,14 +187,8 @@ mod tests {
         let disks = vec![("another disk".to_owned(), Duration::from_micros(160))];
         let text = Findings { logs, disks, ..Findings::default() }.markdown().expect("text");
 
-        assert!(
-            text.starts_with("| three nodes, TLS between them | one | goal | two |\n|---|---:|---:|---:|\n"),
-            "{text}"
-        );
-        assert!(text.contains("64 writers (p50 / p99 / p99.9) | – | 20,000 | – |"), "{text}");
-        assert!(
-            text.contains("another disk, where a bare sync takes 0.16 ms, 64 writers | – | 20,000 | 0 ("),
-            "{text}"
-        );
+        assert!(text.starts_with("| Three nodes with TLS | one | two |\n|---|---:|---:|\n"), "{text}");
+        assert!(text.contains("64 writers (p50 / p99 / p99.9) | – | – |"), "{text}");
+        assert!(text.contains("another disk (one fsync: 0.16 ms), 64 writers | – | 0 ("), "{text}");
     }
 }
