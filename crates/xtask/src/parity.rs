@@ -1,8 +1,8 @@
-//! `cargo xtask parity`: the parity ring from the outside.
+//! Runs the parity suite: `cargo xtask parity`.
 //!
-//! `run` judges the freshly built binary or a server at an address, `report` shows the last whole report,
-//! A whole run against the binary puts the counts into the README, between its marks.
-//! `record` sends a list of requests to a server and writes its answers in the form of the recording.
+//! `run` checks the freshly built binary or a server at a URL; a complete run against the binary also updates the
+//! counts in `docs/compatibility.md`. `report` shows the last report. `record` sends a list of requests to a server
+//! and writes its responses in the format of the recording.
 
 use std::path::PathBuf;
 
@@ -78,17 +78,18 @@ pub(crate) fn run(verb: &Parity) -> Result<()> {
     }
     let done = command::run(&mut ring);
     if matches!(verb, Parity::Run { url: None, areas: None, only: None, nodes: None }) {
-        refresh_readme()?;
+        refresh_page()?;
     }
     done
 }
 
+const PAGE: &str = "docs/compatibility.md";
 const BEGIN: &str = "<!-- parity: cargo xtask parity run -->";
 const END: &str = "<!-- /parity -->";
 
-/// Puts the counts of the last run into the README, if it has a place for them.
-fn refresh_readme() -> Result<()> {
-    let path = root().join("README.md");
+/// Puts the counts of the last run into [`PAGE`], if it has the markers.
+fn refresh_page() -> Result<()> {
+    let path = root().join(PAGE);
     let (Ok(text), Ok(report)) = (std::fs::read_to_string(&path), read_report()) else { return Ok(()) };
     let fresh = refreshed(&text, &report)?;
     if fresh != text {
@@ -99,22 +100,24 @@ fn refresh_readme() -> Result<()> {
 
 fn read_report() -> Result<String> {
     let path = root().join("target/parity.txt");
-    std::fs::read_to_string(&path).with_context(|| format!("{}: run the ring first", path.display()))
+    std::fs::read_to_string(&path)
+        .with_context(|| format!("{}: run `cargo xtask parity run` first", path.display()))
 }
 
 fn refreshed(text: &str, report: &str) -> Result<String> {
     let Some((before, rest)) = text.split_once(BEGIN) else { return Ok(text.to_owned()) };
-    let (_, after) = rest.split_once(END).context("the README's parity counts have no end mark")?;
+    let (_, after) = rest.split_once(END).with_context(|| format!("{PAGE} lacks the marker {END}"))?;
     let total = report.lines().find(|line| line.starts_with("all ")).context("the report has no totals")?;
     let counts: Vec<u32> = total.split_whitespace().filter_map(|word| word.parse().ok()).collect();
     let [same, different, pending, unreplayable, failed] = counts[..] else {
         anyhow::bail!("the report's totals are not five numbers: {total}");
     };
     let sum: u32 = counts.iter().sum();
-    let open = if failed == 0 { String::new() } else { format!(", {failed} open") };
+    let open =
+        if failed == 0 { String::new() } else { format!("\n{failed} differ without a listed reason.") };
     let sentence = format!(
-        "Of {sum} recorded answers of Keycloak 26.7.3, {same} are the same, {different} differ by choice \
-         (each with its reason), {pending} wait for a capability{open}; {unreplayable} cannot be asked twice."
+        "Of {sum} responses recorded from Keycloak 26.7.3, {same} match, {different} differ deliberately,\n\
+         {pending} need a feature that is not built, and {unreplayable} cannot be replayed.{open}"
     );
     Ok(format!("{before}{BEGIN}\n{sentence}\n{END}{after}"))
 }
@@ -129,9 +132,9 @@ mod tests {
         let fresh = refreshed(&text, "area same\nall 5 3 2 1 0\n").expect("marks and totals");
 
         assert!(
-            fresh.contains("Of 11 recorded answers of Keycloak 26.7.3, 5 are the same, 3 differ by choice")
+            fresh.contains("Of 11 responses recorded from Keycloak 26.7.3, 5 match, 3 differ deliberately")
         );
-        assert!(fresh.contains("2 wait for a capability; 1 cannot") && !fresh.contains("old"));
+        assert!(fresh.contains("2 need a feature that is not built, and 1 cannot") && !fresh.contains("old"));
         assert_eq!(refreshed("no marks", "").expect("nothing to do"), "no marks");
     }
 }

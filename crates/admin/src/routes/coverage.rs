@@ -1,4 +1,4 @@
-//! How much of Keycloak's published description is built, counted, and said in the README.
+//! Counts the implemented operations of Keycloak's admin API and checks the counts in `docs/compatibility.md`.
 //!
 //! An operation counts when one of Keycloak's stock clients read back what it had written: which ones did, the tests in
 //! `tests/clients` find out by watching the clients, and keep in the lists that are read here.
@@ -6,7 +6,7 @@
 #![expect(
     clippy::disallowed_methods,
     clippy::print_stdout,
-    reason = "a test that reads the README and says what it counts"
+    reason = "a test that reads a page of the docs and prints what it counts"
 )]
 
 use std::collections::HashSet;
@@ -73,16 +73,17 @@ fn count() -> Count {
 }
 
 #[test]
-fn the_readme_says_how_many_operations_are_built() {
-    let file = "../../README.md";
-    let readme = std::fs::read_to_string(file).expect("the README");
-    let (before, rest) = readme.split_once(BEGIN).expect("a mark");
+fn compatibility_page_states_the_operation_counts() {
+    let file = "../../docs/compatibility.md";
+    let page = std::fs::read_to_string(file).expect("the compatibility page");
+    let (before, rest) = page.split_once(BEGIN).expect("a mark");
     let (said, after) = rest.split_once(END).expect("its end");
     let Count { shown, silent, unbuilt } = count();
 
     let sentence = format!(
-        "Of {} operations that Keycloak describes in its admin REST API, {shown} are shown to work by its stock clients, \
-         which read back what they wrote. {silent} more are there and tell a client nothing; {unbuilt} answer 501.",
+        "Keycloak's admin REST API describes {} operations. {shown} are verified with Keycloak client libraries, which \
+         read\nback what they wrote. {silent} more are implemented but cannot be verified that way, and {unbuilt} \
+         return 501.",
         shown + silent + unbuilt
     );
     println!("{sentence}");
@@ -90,6 +91,6 @@ fn the_readme_says_how_many_operations_are_built() {
     if std::env::var("KEYRAFT_README").is_ok_and(|what| what == "write") {
         std::fs::write(file, format!("{before}{BEGIN}{sentence}{END}{after}")).expect("written");
     } else {
-        assert_eq!(said, sentence);
+        assert_eq!(said, sentence, "run this test with KEYRAFT_README=write to update the page");
     }
 }
