@@ -9,129 +9,163 @@ use std::{
 use super::section::section;
 
 section! {
-    /// The replicated log of sessions, codes and markers, kept in the data folder, and the nodes that share it. Where
-    /// `cluster.expect` is not set, this node is alone.
+    /// The Raft log that stores sessions, codes and counters in the data folder, and the nodes that replicate
+    /// it. Without `cluster.expect` the server runs as a single node.
     pub Cluster in "cluster" {
-        /// How many nodes form the cluster when it starts for the first time: 1, 3 or 5.
+        /// Number of nodes that form the cluster at its first start: 1, 3 or 5.
         ///
-        /// No default: without it this node is alone and opens no port for others. Env `KEYRAFT_CLUSTER_EXPECT`. Nodes that
-        /// come later join by themselves. Needs PostgreSQL or CockroachDB, the same for every node, and the same master key.
+        /// Nodes that start later join automatically. All nodes need the same PostgreSQL or CockroachDB
+        /// database and the same master key. If unset, the server runs as a single node and opens no cluster
+        /// port.
+        ///
+        /// No default. Env `KEYRAFT_CLUSTER_EXPECT`.
         expect: Option<u16> = "CLUSTER_EXPECT", "";
 
-        /// Name of the cluster; nodes of another name are refused, and one database serves one name.
+        /// Cluster name: lowercase letters, digits, dots and dashes.
         ///
-        /// Default `keyraft`. Env `KEYRAFT_CLUSTER_NAME`. Small letters, digits, dots and dashes.
+        /// Nodes with another cluster name are rejected, and a database belongs to one cluster name.
+        ///
+        /// Default `keyraft`. Env `KEYRAFT_CLUSTER_NAME`.
         name: String = "CLUSTER_NAME", "keyraft";
 
-        /// Name of this node, unique in the cluster and the same after a restart.
+        /// Node name. It must be unique in the cluster and stay the same across restarts.
         ///
-        /// Default: the host's name. Env `KEYRAFT_CLUSTER_NODE_NAME`. A node that comes back under its name with an empty
-        /// disk takes its earlier place. A number behind the last dash is its ordinal, as a stateful set gives it.
+        /// A node that returns under the same name with an empty disk replaces its earlier membership. A
+        /// number after the last dash is the node's ordinal, as in a Kubernetes stateful set.
+        ///
+        /// Default: the host name. Env `KEYRAFT_CLUSTER_NODE_NAME`.
         node_name: Option<String> = "CLUSTER_NODE_NAME", "";
 
-        /// Address on which to listen for the other nodes. They speak TLS with certificates of their own.
+        /// IP address to listen on for other nodes. These connections use mutual TLS.
         ///
         /// Default `0.0.0.0`. Env `KEYRAFT_CLUSTER_LISTEN`.
         listen: IpAddr = "CLUSTER_LISTEN", "0.0.0.0";
 
-        /// Port for the other nodes.
+        /// Port to listen on for other nodes. It cannot be 0.
         ///
-        /// Default `7900`. Env `KEYRAFT_CLUSTER_PORT`. 0 is refused: the others must know it.
+        /// Default `7900`. Env `KEYRAFT_CLUSTER_PORT`.
         port: u16 = "CLUSTER_PORT", "7900";
 
-        /// Where the other nodes reach this one, `host:port`.
+        /// The `host:port` at which other nodes reach this node.
         ///
-        /// Default: `cluster.listen` where that is one address, otherwise the host's name; with `cluster.port`. Env
-        /// `KEYRAFT_CLUSTER_ADVERTISE`. It may change between two starts.
+        /// It may change between restarts.
+        ///
+        /// Default: `cluster.listen` (the host name if that is a wildcard) and `cluster.port`. Env
+        /// `KEYRAFT_CLUSTER_ADVERTISE`.
         advertise: Option<String> = "CLUSTER_ADVERTISE", "";
 
-        /// Addresses of the nodes, `host:port`, separated by commas; this one may be among them.
+        /// Comma-separated `host:port` list for discovering nodes. It may include this node.
         ///
-        /// No default. Env `KEYRAFT_CLUSTER_NODES`. They only say where to look: a node that is missing here is found
-        /// through the others, one that is gone is not removed by it. Either this or `cluster.dns_names`.
+        /// The list does not define membership: unlisted nodes are found through the others, and removing an
+        /// entry does not remove a member. Set either this or `cluster.dns_names`.
+        ///
+        /// No default. Env `KEYRAFT_CLUSTER_NODES`.
         nodes: Vec<String> = "CLUSTER_NODES", "";
 
-        /// Names in DNS behind which the nodes are, separated by commas: a headless service.
+        /// Comma-separated DNS names for discovering nodes, such as a Kubernetes headless service.
         ///
-        /// No default. Env `KEYRAFT_CLUSTER_DNS_NAMES`. A and AAAA records, with `cluster.port`; a name that begins with an
-        /// underscore is asked for SRV records.
+        /// A and AAAA records are combined with `cluster.port`. A name that starts with an underscore is
+        /// looked up as an SRV record.
+        ///
+        /// No default. Env `KEYRAFT_CLUSTER_DNS_NAMES`.
         dns_names: Vec<String> = "CLUSTER_DNS_NAMES", "";
 
-        /// DNS server to ask for these names, `address:port`.
+        /// DNS server for `cluster.dns_names`, as `address:port`.
         ///
-        /// Default: those of `/etc/resolv.conf`. Env `KEYRAFT_CLUSTER_DNS_SERVER`.
+        /// Default: the servers in `/etc/resolv.conf`. Env `KEYRAFT_CLUSTER_DNS_SERVER`.
         dns_server: Option<SocketAddr> = "CLUSTER_DNS_SERVER", "";
 
-        /// File that holds how many nodes there should be; read again every 10 s.
+        /// File that contains the desired number of nodes. It is read every 10 s.
         ///
-        /// No default. Env `KEYRAFT_CLUSTER_REPLICAS_FILE`. Nodes whose ordinal is at or beyond that number and which are
-        /// silent for `cluster.replace_after` are removed. Without it silence of `cluster.remove_after` decides.
+        /// A node whose ordinal is at or above that number is removed once it has been unreachable for
+        /// `cluster.replace_after`. Without the file, `cluster.remove_after` applies.
+        ///
+        /// No default. Env `KEYRAFT_CLUSTER_REPLICAS_FILE`.
         replicas_file: Option<PathBuf> = "CLUSTER_REPLICAS_FILE", "";
 
-        /// CAs that sign the nodes' certificates, in PEM.
+        /// PEM file with the CAs that sign node certificates.
         ///
-        /// No default: certificates are made from the master key, renewed by themselves, and need no care. Env
-        /// `KEYRAFT_CLUSTER_CA_FILE`. With `cluster.certificate_file` and `cluster.key_file`, or not at all.
+        /// Set it together with `cluster.certificate_file` and `cluster.key_file`. If unset, nodes derive
+        /// their certificates from the master key and renew them automatically.
+        ///
+        /// No default. Env `KEYRAFT_CLUSTER_CA_FILE`.
         ca_file: Option<PathBuf> = "CLUSTER_CA_FILE", "";
 
-        /// This node's certificate in PEM, with the URI name `keyraft://<cluster>/node/<node>`.
+        /// PEM file with this node's certificate, which needs the URI SAN `keyraft://<cluster>/node/<node>`.
         ///
-        /// No default. Env `KEYRAFT_CLUSTER_CERTIFICATE_FILE`. Read again when it changes.
+        /// It is reloaded when it changes.
+        ///
+        /// No default. Env `KEYRAFT_CLUSTER_CERTIFICATE_FILE`.
         certificate_file: Option<PathBuf> = "CLUSTER_CERTIFICATE_FILE", "";
 
-        /// Private key of that certificate, in PEM.
+        /// PEM file with the private key of the node certificate.
         ///
         /// No default. Env `KEYRAFT_CLUSTER_KEY_FILE`.
         key_file: Option<PathBuf> = "CLUSTER_KEY_FILE", "";
 
-        /// How often the leader speaks.
+        /// Interval between the leader's Raft heartbeats.
         ///
-        /// Default `100ms`. Env `KEYRAFT_CLUSTER_HEARTBEAT`. The same on every node, as are the four that follow. Longer than
-        /// the way to any other node and back takes, or the leader counts as silent; a node serves sessions on a leader's word
-        /// of the last 1.5 s, so much more than `500ms` leaves gaps.
+        /// It must exceed the round-trip time between nodes. A node stops serving sessions after 1.5 s
+        /// without leader contact, so values much above `500ms` cause interruptions. Use the same heartbeat,
+        /// election, `lost` and `connect` values on every node.
+        ///
+        /// Default `100ms`. Env `KEYRAFT_CLUSTER_HEARTBEAT`.
         heartbeat: Duration = "CLUSTER_HEARTBEAT", "100ms";
 
-        /// The least silence of the leader after which a node asks for an election.
+        /// Minimum election timeout: how long a node waits without a heartbeat before it may start an
+        /// election.
         ///
-        /// Default `300ms`. Env `KEYRAFT_CLUSTER_ELECTION_MIN`. At least two heartbeats; less makes elections out of hiccups.
+        /// It must be at least two heartbeats. Low values turn short delays into elections.
+        ///
+        /// Default `300ms`. Env `KEYRAFT_CLUSTER_ELECTION_MIN`.
         election_min: Duration = "CLUSTER_ELECTION_MIN", "300ms";
 
-        /// The most silence of the leader before every node asks for an election.
+        /// Maximum election timeout, usually twice `cluster.election_min`.
         ///
-        /// Default `600ms`. Env `KEYRAFT_CLUSTER_ELECTION_MAX`. Twice the least is usual.
+        /// Default `600ms`. Env `KEYRAFT_CLUSTER_ELECTION_MAX`.
         election_max: Duration = "CLUSTER_ELECTION_MAX", "600ms";
 
-        /// Silence after which a connection, or a node, counts as lost.
+        /// Time without a response after which a connection or node counts as unreachable.
         ///
         /// Default `2s`. Env `KEYRAFT_CLUSTER_LOST`.
         lost: Duration = "CLUSTER_LOST", "2s";
 
-        /// How long making a connection to a node may take.
+        /// Timeout for connecting to another node.
         ///
         /// Default `500ms`. Env `KEYRAFT_CLUSTER_CONNECT`.
         connect: Duration = "CLUSTER_CONNECT", "500ms";
 
-        /// Silence after which a voter gives its place to a healthy node without a vote, and a node that the replicas file
-        /// does not want is removed.
+        /// Time after which an unreachable voter is replaced by a healthy learner, or removed if
+        /// `cluster.replicas_file` no longer includes it.
         ///
         /// Default `30s`. Env `KEYRAFT_CLUSTER_REPLACE_AFTER`.
         replace_after: Duration = "CLUSTER_REPLACE_AFTER", "30s";
 
-        /// Silence after which a node is removed where no file says how many there should be, while at least three others
-        /// answer.
+        /// Time after which an unreachable node is removed when there is no `cluster.replicas_file`.
         ///
-        /// Default `10m`. Env `KEYRAFT_CLUSTER_REMOVE_AFTER`. Until then `keyraft cluster status` counts it as lost.
+        /// At least three other nodes must be reachable. Until then `keyraft cluster status` reports the node
+        /// as unhealthy.
+        ///
+        /// Default `10m`. Env `KEYRAFT_CLUSTER_REMOVE_AFTER`.
         remove_after: Duration = "CLUSTER_REMOVE_AFTER", "10m";
 
-        /// Most memory that sessions and markers may take, in MiB.
+        /// Memory limit for sessions and the other replicated state, in MiB.
         ///
-        /// Default `1024`. Env `KEYRAFT_CLUSTER_MAX_STATE_MIB`. A live session with two clients takes about 600 bytes. At
-        /// the bound new sessions are refused; those that exist go on.
+        /// At 85 % of the limit, idle sessions are evicted from memory and loaded from the database when next
+        /// used. If eviction cannot free enough, for example during a database outage, new logins get 503 at
+        /// 95 %; existing sessions continue.
+        ///
+        /// One realm may use half of what the other realms leave free, so a single realm gets half of the
+        /// limit. The leader's value applies to all nodes.
+        ///
+        /// Default `1024`. Env `KEYRAFT_CLUSTER_MAX_STATE_MIB`.
         max_state_mib: u32 = "CLUSTER_MAX_STATE_MIB", "1024";
 
-        /// Bytes of log, in MiB, after which a snapshot is written and the log is cut.
+        /// Size of the Raft log, in MiB, at which a snapshot is written and the log is truncated.
         ///
-        /// Default `16`. Env `KEYRAFT_CLUSTER_SNAPSHOT_MIB`. More makes a start after a crash slower, less writes more.
+        /// A higher value slows a restart after a crash; a lower one causes more disk writes.
+        ///
+        /// Default `16`. Env `KEYRAFT_CLUSTER_SNAPSHOT_MIB`.
         snapshot_mib: u32 = "CLUSTER_SNAPSHOT_MIB", "16";
     }
 }

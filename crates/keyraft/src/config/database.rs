@@ -11,62 +11,74 @@ use url::Url;
 use super::{problem::Problem, section::section, setting::Setting};
 
 section! {
-    /// Where durable data lives: CockroachDB or PostgreSQL, or an SQLite file of this node's own.
+    /// The database: PostgreSQL, CockroachDB, or an embedded SQLite file for a single node.
     pub Database in "db" {
-        /// Kind of database: `postgres` (PostgreSQL and CockroachDB) or `sqlite`; Keycloak's `dev-file` is `sqlite`.
+        /// Database type: `postgres` (PostgreSQL and CockroachDB) or `sqlite`.
         ///
-        /// Default: what `db.url` says, else `sqlite`. Env `KEYRAFT_DB`, Keycloak's `KC_DB`. Other vendors of Keycloak
-        /// are refused: export there, import here.
+        /// Keycloak's `dev-file` means `sqlite`. Its other vendors are rejected; move their data by export
+        /// and import.
+        ///
+        /// Default: taken from `db.url` or `db.host`, otherwise `sqlite`. Env `KEYRAFT_DB`, Keycloak's
+        /// `KC_DB`.
         kind: Option<Kind> = "DB" / "KC_DB", "";
 
-        /// Address of the database: `postgres://user@host:5432/keyraft?sslmode=verify-full`,
-        /// `sqlite:/var/lib/keyraft/keyraft.db`, or Keycloak's `jdbc:postgresql://host/keycloak`.
+        /// Database URL: `postgres://user@host:5432/keyraft`, `sqlite:/var/lib/keyraft/keyraft.db`, or
+        /// Keycloak's `jdbc:postgresql://host/keycloak`.
         ///
-        /// Default: `keyraft.db` in the data folder. Env `KEYRAFT_DB_URL` (`_FILE`), Keycloak's `KC_DB_URL`. Over a network
-        /// TLS with a verified certificate is required unless `sslmode` says otherwise; `sslrootcert` names the CA.
+        /// For any host but localhost, TLS with a verified certificate (`sslmode=verify-full`) is required
+        /// unless the URL sets another `sslmode`. `sslrootcert` names the CA file.
+        ///
+        /// Default: `keyraft.db` in the data folder. Env `KEYRAFT_DB_URL` (`_FILE`), Keycloak's `KC_DB_URL`.
         url: Option<Secret> = "DB_URL" / "KC_DB_URL", "";
 
-        /// Host of the database, instead of `db.url`.
+        /// Database host, as an alternative to `db.url`.
         ///
         /// No default. Env `KEYRAFT_DB_URL_HOST`, Keycloak's `KC_DB_URL_HOST`.
         host: Option<String> = "DB_URL_HOST" / "KC_DB_URL_HOST", "";
 
-        /// Port of the database, instead of `db.url`.
+        /// Database port, used with `db.host`.
         ///
-        /// Default `5432`, the usual one. Env `KEYRAFT_DB_URL_PORT`, Keycloak's `KC_DB_URL_PORT`. CockroachDB's is 26257.
+        /// CockroachDB usually listens on 26257.
+        ///
+        /// Default `5432`. Env `KEYRAFT_DB_URL_PORT`, Keycloak's `KC_DB_URL_PORT`.
         port: u16 = "DB_URL_PORT" / "KC_DB_URL_PORT", "5432";
 
-        /// Name of the database, instead of `db.url`.
+        /// Database name, used with `db.host`.
         ///
-        /// Default `keycloak`, as in Keycloak. Env `KEYRAFT_DB_URL_DATABASE`, Keycloak's `KC_DB_URL_DATABASE`. It must
-        /// be this server's own: a database with Keycloak's tables is not converted.
+        /// The default is the same as Keycloak's, but Keyraft needs its own database: it does not convert
+        /// Keycloak's tables.
+        ///
+        /// Default `keycloak`. Env `KEYRAFT_DB_URL_DATABASE`, Keycloak's `KC_DB_URL_DATABASE`.
         name: String = "DB_URL_DATABASE" / "KC_DB_URL_DATABASE", "keycloak";
 
-        /// Parameters that are added to the address, such as `?sslmode=require`.
+        /// Query parameters to append to the database URL, such as `?sslmode=require`.
         ///
         /// No default. Env `KEYRAFT_DB_URL_PROPERTIES`, Keycloak's `KC_DB_URL_PROPERTIES`.
         properties: Option<String> = "DB_URL_PROPERTIES" / "KC_DB_URL_PROPERTIES", "";
 
-        /// User of the database.
+        /// Database user.
         ///
-        /// Default: the one in the address. Env `KEYRAFT_DB_USERNAME`, Keycloak's `KC_DB_USERNAME`.
+        /// Default: the user in `db.url`. Env `KEYRAFT_DB_USERNAME`, Keycloak's `KC_DB_USERNAME`.
         username: Option<String> = "DB_USERNAME" / "KC_DB_USERNAME", "";
 
-        /// Password of that user.
+        /// Password of the database user.
         ///
-        /// Default: the one in the address. Env `KEYRAFT_DB_PASSWORD` (`_FILE`), Keycloak's `KC_DB_PASSWORD`.
+        /// Default: the password in `db.url`. Env `KEYRAFT_DB_PASSWORD` (`_FILE`), Keycloak's
+        /// `KC_DB_PASSWORD`.
         password: Option<Secret> = "DB_PASSWORD" / "KC_DB_PASSWORD", "";
 
-        /// Schema of the tables.
+        /// Database schema for Keyraft's tables. It must already exist.
         ///
-        /// Default: the one that the database gives that user, usually `public`. Env `KEYRAFT_DB_SCHEMA`,
-        /// Keycloak's `KC_DB_SCHEMA`. It must exist.
+        /// Default: the user's default schema, usually `public`. Env `KEYRAFT_DB_SCHEMA`, Keycloak's
+        /// `KC_DB_SCHEMA`.
         schema: Option<String> = "DB_SCHEMA" / "KC_DB_SCHEMA", "";
 
-        /// Most connections of this node to the database.
+        /// Maximum number of database connections of this node.
         ///
-        /// Default `16`. Env `KEYRAFT_DB_POOL_MAX_SIZE`, Keycloak's `KC_DB_POOL_MAX_SIZE`. All nodes together must stay
-        /// under the database's own limit; requests wait up to 2 s for a free one, then get 503.
+        /// The sum over all nodes must stay below the database's limit. A request waits up to 2 s for a free
+        /// connection, then gets 503.
+        ///
+        /// Default `16`. Env `KEYRAFT_DB_POOL_MAX_SIZE`, Keycloak's `KC_DB_POOL_MAX_SIZE`.
         pool_max_size: u32 = "DB_POOL_MAX_SIZE" / "KC_DB_POOL_MAX_SIZE", "16";
     }
 }

@@ -7,38 +7,48 @@ use keyraft_crypto::secret::Secret;
 use super::section::section;
 
 section! {
-    /// What a node needs before anything else. These settings stand at the top of the file, outside any table.
+    /// Data folder, master key, threads and import options. In the TOML file they come before the first
+    /// table.
     pub General in "" {
-        /// Folder for what this node keeps on disk: the replicated log, the embedded database, files to import.
+        /// Folder for the node's local data: the Raft log, the disk cache, the SQLite database and files to
+        /// import.
         ///
-        /// Default `data`, in the working directory. Env `KEYRAFT_DATA_DIR`. It is made when it is missing. A
-        /// folder that another node uses, or one that is emptied at each start, costs the sessions in it.
+        /// It is created if missing, and a relative path starts at the working directory. Give each node its
+        /// own folder on persistent storage.
+        ///
+        /// Default `data`. Env `KEYRAFT_DATA_DIR`.
         data_dir: PathBuf = "DATA_DIR", "data";
 
-        /// Master key: 32 random bytes in base64 or hex, which wraps the key that seals private keys and
-        /// secrets in the database. Several, separated by commas or lines: the first seals, all open.
+        /// Key that protects private keys and secrets in the database: 32 random bytes in base64 or hex.
         ///
-        /// No default: a key beside the data it protects protects nothing (`start-dev` makes one in its data
-        /// folder). Env `KEYRAFT_MASTER_KEY`, or a file named by `KEYRAFT_MASTER_KEY_FILE`. Whoever loses it
-        /// loses every sealed secret; every node needs the same.
+        /// To rotate it, list several keys separated by commas or newlines: the first encrypts, all decrypt.
+        /// Every node needs the same key. If it is lost, the encrypted data cannot be recovered. Keep it
+        /// apart from the database. Required by `start`; `start-dev` generates one in the data folder.
+        ///
+        /// No default. Env `KEYRAFT_MASTER_KEY` (`_FILE`).
         master_key: Vec<Secret> = "MASTER_KEY", "";
 
         /// Number of threads that serve requests.
         ///
-        /// Default: one for each core. Env `KEYRAFT_THREADS`. More only cost memory; password hashing has
-        /// threads of its own.
+        /// More threads than cores only use more memory. Password hashing has its own threads.
+        ///
+        /// Default: one per core. Env `KEYRAFT_THREADS`.
         threads: Option<u16> = "THREADS", "";
 
-        /// Names of environment variables that import files may mention as `${NAME}`, separated by commas.
+        /// Comma-separated names of the environment variables that import files may use as `${NAME}`.
         ///
-        /// No default: none; other mentions stay as they are. Env `KEYRAFT_IMPORT_VARIABLES`. Whoever writes an import
-        /// file can read every variable that is listed here.
+        /// Other variables are not substituted. The author of an import file can read every variable listed
+        /// here.
+        ///
+        /// No default. Env `KEYRAFT_IMPORT_VARIABLES`.
         import_variables: Vec<String> = "IMPORT_VARIABLES", "";
 
-        /// Whether import files have no placeholders: `${…}` is text like any other, in secrets too.
+        /// Import files without substituting `${…}` placeholders, even in secrets.
         ///
-        /// Default `false`. Env `KEYRAFT_IMPORT_LITERALLY`. For backups, whose texts are what people have typed. In a
-        /// file that does mean a variable, its name becomes the secret.
+        /// Use it to restore an export, where such text is user data. If a file does use a placeholder for a
+        /// secret, the placeholder text itself becomes the secret.
+        ///
+        /// Default `false`. Env `KEYRAFT_IMPORT_LITERALLY`.
         import_literally: bool = "IMPORT_LITERALLY", "false";
     }
 }

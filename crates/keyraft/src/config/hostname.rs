@@ -6,36 +6,45 @@ use url::Url;
 use super::{Config, Mode, proxy::ProxyHeaders, section::section, setting::Setting};
 
 section! {
-    /// What the world calls this server. Issuers, links in pages and mails come from here, never from a
-    /// request, except under `start-dev`.
+    /// The public URL of the server. Token issuers and links in pages and emails are built from it. Only
+    /// `start-dev` takes them from the request.
     pub Hostname in "hostname" {
-        /// Public base URL, such as `https://sso.example.com`, or a bare host name, which means https. A path
-        /// belongs to it when a proxy serves the server below one.
+        /// Public base URL, such as `https://sso.example.com`, or a bare host name.
         ///
-        /// Under `start-dev` a bare host name keeps the scheme and port of the request, as in Keycloak. `start` fixes
-        /// them: https on port 443 behind a proxy, else where this node listens. A full URL says what people use.
+        /// Include the path if a proxy serves Keyraft under one. With a bare host name, `start` uses HTTPS on
+        /// port 443 behind a proxy and otherwise the node's own scheme and port; `start-dev` uses the scheme
+        /// and port of the request, as Keycloak does.
         ///
-        /// No default: guessing it from the `Host` header would let a request choose the issuer. Env
-        /// `KEYRAFT_HOSTNAME`, Keycloak's `KC_HOSTNAME`. If it is wrong, sign-in ends at an address that does not
-        /// answer and tokens carry an issuer that clients refuse.
+        /// Required by `start`, because trusting the `Host` header would let a request choose the issuer.
+        /// With a wrong value, logins redirect to the wrong URL and clients reject the issuer.
+        ///
+        /// No default. Env `KEYRAFT_HOSTNAME`, Keycloak's `KC_HOSTNAME`.
         url: Option<PublicUrl> = "HOSTNAME" / "KC_HOSTNAME", "";
 
-        /// Base URL of the admin console and the admin API, if it differs from `hostname.url`.
+        /// Base URL of the admin API, if it differs from `hostname.url`.
         ///
-        /// Default: the same as `hostname.url`. Env `KEYRAFT_HOSTNAME_ADMIN`, Keycloak's `KC_HOSTNAME_ADMIN`.
+        /// It changes the URLs that the server generates. To block `/admin` on the public host, configure the
+        /// proxy. Requires a full URL in `hostname.url`.
+        ///
+        /// Default: same as `hostname.url`. Env `KEYRAFT_HOSTNAME_ADMIN`, Keycloak's `KC_HOSTNAME_ADMIN`.
         admin: Option<Url> = "HOSTNAME_ADMIN" / "KC_HOSTNAME_ADMIN", "";
 
-        /// Whether `hostname.url` must be set. `false` changes nothing once it is.
+        /// Require `hostname.url` to be set.
         ///
-        /// Default `true` (`start-dev`: `false`). Env `KEYRAFT_HOSTNAME_STRICT`, Keycloak's `KC_HOSTNAME_STRICT`.
-        /// `start` wants a host name whatever this says: any visitor could else choose the issuer.
+        /// It matters only for `start-dev`: `start` always requires `hostname.url`.
+        ///
+        /// Default `true` (`start-dev`: `false`). Env `KEYRAFT_HOSTNAME_STRICT`, Keycloak's
+        /// `KC_HOSTNAME_STRICT`.
         strict: bool = "HOSTNAME_STRICT" / "KC_HOSTNAME_STRICT", "true" dev "false";
 
-        /// Whether back-channel addresses in discovery (token, keys, introspection, userinfo) follow the
-        /// request's own host, for clients in the same private network.
+        /// Build the back-channel URLs in discovery (token, JWKS, introspection, userinfo) from the host of
+        /// the request.
+        ///
+        /// Use it for clients that reach the server over a private network. Requires a full URL in
+        /// `hostname.url`.
         ///
         /// Default `false`. Env `KEYRAFT_HOSTNAME_BACKCHANNEL_DYNAMIC`, Keycloak's
-        /// `KC_HOSTNAME_BACKCHANNEL_DYNAMIC`. Needs a full URL in `hostname.url`.
+        /// `KC_HOSTNAME_BACKCHANNEL_DYNAMIC`.
         backchannel_dynamic: bool = "HOSTNAME_BACKCHANNEL_DYNAMIC" / "KC_HOSTNAME_BACKCHANNEL_DYNAMIC", "false";
     }
 }

@@ -5,45 +5,51 @@ use std::{net::IpAddr, path::PathBuf, time::Duration};
 use super::{section::section, setting::Setting};
 
 section! {
-    /// Where this node listens.
+    /// The HTTP listener and graceful shutdown.
     pub Http in "http" {
-        /// Address to bind, for http and https.
+        /// IP address to listen on, for HTTP and HTTPS.
         ///
-        /// Default `0.0.0.0`: all. Env `KEYRAFT_HTTP_HOST`, Keycloak's `KC_HTTP_HOST`. An address that this
-        /// machine does not have stops the start.
+        /// `0.0.0.0` means all IPv4 interfaces. Startup fails if the machine does not have the address.
+        ///
+        /// Default `0.0.0.0`. Env `KEYRAFT_HTTP_HOST`, Keycloak's `KC_HTTP_HOST`.
         host: IpAddr = "HTTP_HOST" / "KC_HTTP_HOST", "0.0.0.0";
 
-        /// Port of plain http. 0 takes any free one, for tests.
+        /// HTTP port. 0 selects a free port, for tests.
         ///
         /// Default `8080`. Env `KEYRAFT_HTTP_PORT`, Keycloak's `KC_HTTP_PORT`.
         port: u16 = "HTTP_PORT" / "KC_HTTP_PORT", "8080";
 
-        /// Whether plain http is served.
+        /// Serve plain HTTP.
+        ///
+        /// `start` allows it only behind a proxy (`proxy.headers` is set) or on a loopback `http.host`,
+        /// because passwords would otherwise cross the network unencrypted.
         ///
         /// Default `false` (`start-dev`: `true`). Env `KEYRAFT_HTTP_ENABLED`, Keycloak's `KC_HTTP_ENABLED`.
-        /// `start` refuses it unless a proxy's headers are trusted (`proxy.headers`) or only this machine can
-        /// reach it (`http.host` is loopback): passwords would cross the network in clear.
         enabled: bool = "HTTP_ENABLED" / "KC_HTTP_ENABLED", "false" dev "true";
 
-        /// Path below which everything is served, such as `/auth` of old installations.
+        /// Path prefix for all endpoints, such as the `/auth` of older Keycloak installations.
         ///
-        /// Default `/`. Env `KEYRAFT_HTTP_RELATIVE_PATH`, Keycloak's `KC_HTTP_RELATIVE_PATH`. A full URL in
-        /// `hostname.url` must carry the path that browsers see.
+        /// If `hostname.url` has a path, it must be the path that browsers see.
+        ///
+        /// Default `/`. Env `KEYRAFT_HTTP_RELATIVE_PATH`, Keycloak's `KC_HTTP_RELATIVE_PATH`.
         relative_path: RelativePath = "HTTP_RELATIVE_PATH" / "KC_HTTP_RELATIVE_PATH", "/";
 
-        /// Most connections that are open at once; further ones wait to be accepted.
+        /// Maximum number of open connections. Further connections wait to be accepted.
         ///
-        /// Default `16384`. Env `KEYRAFT_HTTP_MAX_CONNECTIONS`. Beyond the process's limit of open files, accepting
-        /// fails instead of waiting.
+        /// Keep it below the process's open file limit, or accepting fails instead of waiting.
+        ///
+        /// Default `16384`. Env `KEYRAFT_HTTP_MAX_CONNECTIONS`.
         max_connections: u32 = "HTTP_MAX_CONNECTIONS", "16384";
 
-        /// How long a node that was told to stop goes on serving as not ready, so that load balancers notice.
+        /// How long a stopping node keeps serving while it reports not ready.
         ///
-        /// Default `1s` (`start-dev`: `0s`). Env `KEYRAFT_SHUTDOWN_DELAY`, Keycloak's `KC_SHUTDOWN_DELAY`. Too short, and a
-        /// load balancer still sends requests to a closed port.
+        /// Set it to the time that load balancers need to notice, or they send requests to a closed port.
+        ///
+        /// Default `1s` (`start-dev`: `0s`). Env `KEYRAFT_SHUTDOWN_DELAY`, Keycloak's `KC_SHUTDOWN_DELAY`.
         shutdown_delay: Duration = "SHUTDOWN_DELAY" / "KC_SHUTDOWN_DELAY", "1s" dev "0s";
 
-        /// How long requests in progress may then take before their connections are closed.
+        /// How long requests in progress may run after the shutdown delay before their connections are
+        /// closed.
         ///
         /// Default `10s`. Env `KEYRAFT_SHUTDOWN_TIMEOUT`, Keycloak's `KC_SHUTDOWN_TIMEOUT`.
         shutdown_timeout: Duration = "SHUTDOWN_TIMEOUT" / "KC_SHUTDOWN_TIMEOUT", "10s";
@@ -51,23 +57,25 @@ section! {
 }
 
 section! {
-    /// TLS of this node's own. It is on when a certificate and its key are given.
+    /// The HTTPS listener. It is enabled when a certificate and its key are set.
     pub Https in "https" {
-        /// Port of https.
+        /// HTTPS port.
         ///
         /// Default `8443`. Env `KEYRAFT_HTTPS_PORT`, Keycloak's `KC_HTTPS_PORT`.
         port: u16 = "HTTPS_PORT" / "KC_HTTPS_PORT", "8443";
 
-        /// PEM file with the server's certificate, followed by those in between.
+        /// PEM file with the server certificate, followed by its intermediate certificates.
         ///
-        /// No default: without it https is off. Env `KEYRAFT_HTTPS_CERTIFICATE_FILE`, Keycloak's
-        /// `KC_HTTPS_CERTIFICATE_FILE`. Read again when it changes.
+        /// It is reloaded when it changes. Without it HTTPS is off.
+        ///
+        /// No default. Env `KEYRAFT_HTTPS_CERTIFICATE_FILE`, Keycloak's `KC_HTTPS_CERTIFICATE_FILE`.
         certificate_file: Option<PathBuf> = "HTTPS_CERTIFICATE_FILE" / "KC_HTTPS_CERTIFICATE_FILE", "";
 
-        /// PEM file with the certificate's private key, not encrypted.
+        /// PEM file with the unencrypted private key of the server certificate.
         ///
-        /// No default. Env `KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE`, Keycloak's `KC_HTTPS_CERTIFICATE_KEY_FILE`. A key of
-        /// another certificate stops the start.
+        /// Startup fails if the key does not match the certificate.
+        ///
+        /// No default. Env `KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE`, Keycloak's `KC_HTTPS_CERTIFICATE_KEY_FILE`.
         certificate_key_file: Option<PathBuf> =
             "HTTPS_CERTIFICATE_KEY_FILE" / "KC_HTTPS_CERTIFICATE_KEY_FILE", "";
     }

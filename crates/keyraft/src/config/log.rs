@@ -5,18 +5,21 @@ use tracing::level_filters::LevelFilter;
 use super::{section::section, setting::Setting};
 
 section! {
-    /// What this node writes about itself. Logs go to standard error.
+    /// Logging. Logs are written to standard error.
     pub Log in "log" {
-        /// Least level that is written: `error`, `warn`, `info`, `debug`, `trace` or `off`; further levels for
-        /// single parts, such as `info,keyraft_oidc:debug`.
+        /// Minimum log level: `error`, `warn`, `info`, `debug`, `trace` or `off`, optionally followed by
+        /// levels for single targets, as in `info,keyraft_oidc:debug`.
         ///
-        /// Default `info`. Env `KEYRAFT_LOG_LEVEL`, Keycloak's `KC_LOG_LEVEL`. `debug` tells who signs in and costs
-        /// time; no level writes a password, a token or a secret.
+        /// `debug` logs who signs in and slows the server. No level logs passwords, tokens or secrets.
+        ///
+        /// Default `info`. Env `KEYRAFT_LOG_LEVEL`, Keycloak's `KC_LOG_LEVEL`.
         level: LogLevels = "LOG_LEVEL" / "KC_LOG_LEVEL", "info";
 
-        /// Form of a line: `text` for people, `json` for machines.
+        /// Log format: `text` or `json` (one object per line).
         ///
-        /// Default `text`. Env `KEYRAFT_LOG_FORMAT`, Keycloak's `KC_LOG_CONSOLE_OUTPUT` (whose `default` is `text`).
+        /// Keycloak's value `default` means `text`.
+        ///
+        /// Default `text`. Env `KEYRAFT_LOG_FORMAT`, Keycloak's `KC_LOG_CONSOLE_OUTPUT`.
         format: LogFormat = "LOG_FORMAT" / "KC_LOG_CONSOLE_OUTPUT", "text";
     }
 }

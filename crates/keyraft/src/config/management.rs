@@ -5,26 +5,29 @@ use std::net::IpAddr;
 use super::section::section;
 
 section! {
-    /// The port for probes and metrics, apart from the one that users reach. It speaks plain http.
+    /// A separate plain HTTP listener for health probes and metrics.
     pub Management in "management" {
-        /// Address to bind.
+        /// IP address of the management listener.
         ///
-        /// Default: the same as `http.host`. Env `KEYRAFT_HTTP_MANAGEMENT_HOST`, Keycloak's
-        /// `KC_HTTP_MANAGEMENT_HOST`. Metrics tell names of realms and clients: keep it off the internet.
+        /// It has no authentication, so do not expose it to the internet.
+        ///
+        /// Default: same as `http.host`. Env `KEYRAFT_HTTP_MANAGEMENT_HOST`, Keycloak's
+        /// `KC_HTTP_MANAGEMENT_HOST`.
         host: Option<IpAddr> = "HTTP_MANAGEMENT_HOST" / "KC_HTTP_MANAGEMENT_HOST", "";
 
-        /// Port of `/health` and `/metrics`. 0 takes any free one, for tests.
+        /// Port for `/health` and `/metrics`. 0 selects a free port, for tests.
         ///
         /// Default `9000`. Env `KEYRAFT_HTTP_MANAGEMENT_PORT`, Keycloak's `KC_HTTP_MANAGEMENT_PORT`.
         port: u16 = "HTTP_MANAGEMENT_PORT" / "KC_HTTP_MANAGEMENT_PORT", "9000";
 
-        /// Whether `/health`, `/health/live`, `/health/ready` and `/health/started` answer.
+        /// Serve `/health`, `/health/live`, `/health/ready` and `/health/started`.
         ///
-        /// Default `true`. Env `KEYRAFT_HEALTH_ENABLED`, Keycloak's `KC_HEALTH_ENABLED`. Without them a load balancer
-        /// cannot tell when this node starts or stops.
+        /// Load balancers need them to detect that a node is starting or stopping.
+        ///
+        /// Default `true`. Env `KEYRAFT_HEALTH_ENABLED`, Keycloak's `KC_HEALTH_ENABLED`.
         health_enabled: bool = "HEALTH_ENABLED" / "KC_HEALTH_ENABLED", "true";
 
-        /// Whether `/metrics` answers, in Prometheus's text format.
+        /// Serve `/metrics` in the Prometheus text format.
         ///
         /// Default `true`. Env `KEYRAFT_METRICS_ENABLED`, Keycloak's `KC_METRICS_ENABLED`.
         metrics_enabled: bool = "METRICS_ENABLED" / "KC_METRICS_ENABLED", "true";

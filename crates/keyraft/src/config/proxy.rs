@@ -6,20 +6,23 @@ use super::{
 };
 
 section! {
-    /// The proxy in front of this node, if there is one.
+    /// The reverse proxy or load balancer in front of the server, if there is one.
     pub Proxy in "proxy" {
-        /// Which headers tell the caller's address, scheme and host: `xforwarded` (`X-Forwarded-*`) or
+        /// Headers that carry the client's IP address, scheme and host: `xforwarded` (`X-Forwarded-*`) or
         /// `forwarded` (RFC 7239).
         ///
-        /// No default: without it they count for nothing. Env `KEYRAFT_PROXY_HEADERS`, Keycloak's
-        /// `KC_PROXY_HEADERS`. The proxy must overwrite them, or a caller writes his own address.
+        /// If unset, these headers are ignored. The proxy must overwrite them, or clients can spoof their IP
+        /// address.
+        ///
+        /// No default. Env `KEYRAFT_PROXY_HEADERS`, Keycloak's `KC_PROXY_HEADERS`.
         headers: Option<ProxyHeaders> = "PROXY_HEADERS" / "KC_PROXY_HEADERS", "";
 
-        /// Addresses and networks whose headers count, separated by commas.
+        /// Comma-separated IP addresses and CIDR ranges of the proxies whose headers are trusted.
         ///
-        /// No default: with `proxy.headers` set, `start` needs it, because anybody else could forge his address
-        /// and so escape brute-force limits. `start-dev` then believes everybody, as Keycloak does. Env `KEYRAFT_PROXY_TRUSTED_ADDRESSES`, Keycloak's
-        /// `KC_PROXY_TRUSTED_ADDRESSES`.
+        /// `start` requires it when `proxy.headers` is set, to prevent IP address spoofing. If unset,
+        /// `start-dev` trusts every address, as Keycloak does.
+        ///
+        /// No default. Env `KEYRAFT_PROXY_TRUSTED_ADDRESSES`, Keycloak's `KC_PROXY_TRUSTED_ADDRESSES`.
         trusted_addresses: Vec<Network> = "PROXY_TRUSTED_ADDRESSES" / "KC_PROXY_TRUSTED_ADDRESSES", "";
     }
 }
