@@ -1,4 +1,4 @@
-//! Prints the table of settings, and what a configuration came to.
+//! Renders the settings reference, as text and as Markdown, and the effective configuration.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,6 @@ use super::{
     Loaded,
     section::{Field, Shown, joined},
     sections,
-    sources::fields,
 };
 
 /// Width of the text in `keyraft config reference`.
@@ -15,9 +14,9 @@ const WIDTH: usize = 96;
 /// Every setting with all that its doc comment says.
 pub(crate) fn reference() -> String {
     let mut out = String::from(
-        "Every setting may be given as a flag, in the environment, or in the TOML file that --config-file\n\
-         or KEYRAFT_CONFIG_FILE names; the first of these wins. A secret may also lie in a file of its own: its\n\
-         variable with _FILE, its key with _file.\n",
+        "Each setting can be a flag, an environment variable, or a key in the TOML file named by\n\
+         --config-file or KEYRAFT_CONFIG_FILE, in that order of precedence. To read a secret from a file,\n\
+         append _FILE to its KEYRAFT_ variable or _file to its key.\n",
     );
     for section in sections() {
         let title = if section.name.is_empty() {
@@ -34,23 +33,35 @@ pub(crate) fn reference() -> String {
     out
 }
 
-/// One row of the table in Markdown, as the README quotes it.
-pub(crate) fn row(field: &Field) -> String {
-    let default = if field.default.is_empty() { "–".to_owned() } else { format!("`{}`", field.default) };
-    let names: Vec<String> = names(field).iter().map(|name| format!("`{name}`")).collect();
-    let sentence = joined(field.docs);
-    let first = sentence.split("\n\n").next().unwrap_or_default().replace('|', "\\|");
-    format!("| `{}` | {} | {default} | {first} |", field.key(), names.join(" "))
+/// Every setting in Markdown, one table per section. `docs/configuration.md` contains this text.
+pub(crate) fn markdown() -> String {
+    let tables = sections().map(|section| {
+        let title = if section.name.is_empty() { "general" } else { section.name };
+        let mut out = format!("### {title}\n\n{}\n", wrapped(&joined(section.about), ""));
+        out.push_str("| Setting | Variables and flag | Default | Description |\n|---|---|---|---|\n");
+        for field in section.fields {
+            let _ = writeln!(out, "{}", row(field));
+        }
+        out
+    });
+    tables.join("\n")
 }
 
-/// The whole table in Markdown.
-pub(crate) fn markdown() -> String {
-    let mut out = String::from("| setting | also as | default | what it is |\n|---|---|---|---|\n");
-    for field in fields() {
-        out.push_str(&row(field));
-        out.push('\n');
+/// The table row of one setting.
+///
+/// The last paragraph of a setting's doc comment is "Default …. Env …."; the paragraphs before it are the
+/// description.
+fn row(field: &Field) -> String {
+    let text = field.text().replace('|', "\\|");
+    let (description, last) = text.rsplit_once("\n\n").unwrap_or((text.as_str(), ""));
+    let sentence = last.split(". Env ").next().unwrap_or_default();
+    let default = sentence.strip_prefix("Default").map_or("–", |rest| rest.trim_start_matches([':', ' ']));
+    let mut names = names(field);
+    if field.secret {
+        names.insert(1, format!("{}_FILE", field.variable()));
     }
-    out
+    let (names, description) = (names.join("` `"), description.replace("\n\n", " "));
+    format!("| `{}` | `{names}` | {default} | {description} |", field.key())
 }
 
 /// What each setting is and where it comes from; secrets stay hidden.

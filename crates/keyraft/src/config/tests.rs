@@ -340,18 +340,24 @@ fn the_reference_names_every_setting() {
 }
 
 #[test]
-fn the_readme_quotes_settings_as_they_are() {
-    let Ok(readme) = std::fs::read_to_string("../../README.md") else {
-        return; // Packaged without it.
-    };
-    let begin = "<!-- settings: cargo xtask fix -->";
-    let (_, rest) = readme.split_once(begin).expect("the README has a table of settings");
-    let (rows, _) = rest.split_once("<!-- /settings -->").expect("the table ends");
-    let table = reference::markdown();
+fn every_setting_doc_ends_with_a_paragraph_of_its_default_and_variables() {
+    for field in fields() {
+        let text = field.text();
+        let last = text.rsplit_once("\n\n").map_or("", |(_, last)| last);
+        let default = last.split_once(". Env `").map_or("", |(default, _)| default);
 
-    let quoted: Vec<&str> = rows.lines().filter(|row| row.starts_with("| `")).collect();
-    assert!(!quoted.is_empty());
-    for row in quoted {
-        assert!(table.lines().any(|line| line == row), "run `cargo xtask fix`: {row}");
+        assert!(default == "No default" || default.starts_with("Default"), "{}: {last}", field.key());
     }
+}
+
+#[test]
+fn configuration_page_contains_the_current_reference() {
+    let page = std::fs::read_to_string("../../docs/configuration.md").expect("docs/configuration.md");
+    let (_, rest) = page.split_once("<!-- settings: cargo xtask fix -->").expect("the begin mark");
+    let (written, _) = rest.split_once("<!-- /settings -->").expect("the end mark");
+
+    assert!(
+        written.trim() == reference::markdown().trim(),
+        "docs/configuration.md is out of date: run `cargo xtask fix`"
+    );
 }
