@@ -1,202 +1,202 @@
-# Every setting of the chart. The table in README.md is made of the comments that begin with `--`; a test keeps it
-# current. What is not here is a setting of the server itself and goes into `settings`.
+# All values of the chart. `helm/check --write` generates the table in README.md from the comments that begin with `--`.
+# Other server settings go into `settings`; docs/configuration.md lists them.
 
-# -- How many nodes: 1, 3 or 5. Of three one may be lost, of five two. It reaches the nodes in a file of its own: between 3 and 5 no pod restarts.
+# -- Number of nodes: 1, 3 or 5. Three tolerate the loss of one, five of two. Changing between 3 and 5 restarts no pod.
 replicas: 3
 
 image:
-  # -- Where the image is; build and push it as `docker/Dockerfile` says.
+  # -- Image repository. Build the image from `docker/Dockerfile` and push it there.
   repository: keyraft
-  # -- Its tag; the chart's `appVersion` when empty.
+  # -- Image tag. Empty: the chart's `appVersion`.
   tag: ""
-  # -- Its digest, `sha256:…`; wins over the tag.
+  # -- Image digest (`sha256:…`). Overrides the tag.
   digest: ""
-  # -- When nodes pull it.
+  # -- Image pull policy.
   pullPolicy: IfNotPresent
-  # -- Names of secrets for the registry.
+  # -- Names of image pull secrets.
   pullSecrets: []
 
 hostname:
-  # -- **Required.** Public base URL, such as `https://id.example.com`. It becomes the issuer of every token.
+  # -- **Required.** Public base URL, such as `https://id.example.com`. Token issuers are built from it.
   url: ""
-  # -- Base URL of the admin API where it has a host of its own; the public host then serves `/admin` no more.
+  # -- Base URL of the admin API, if it has its own host. The Ingress or HTTPRoute then omits `/admin` on the public host.
   admin: ""
 
 masterKey:
-  # -- **Required.** Secret with the key that seals private keys and secrets in the database, and of which the nodes make their certificates. Lose it, and all they sealed is lost.
+  # -- **Required.** Secret with the master key, which protects the secrets in the database and from which node certificates are derived. Without it the encrypted data is lost.
   existingSecret: keyraft
-  # -- Its key in that secret: 32 bytes in base64 or hex; on several lines the first seals and all open.
+  # -- Key in that secret. Its value is 32 bytes in base64 or hex; with several lines, the first encrypts and all decrypt.
   key: master-key
 
 database:
-  # -- `cockroachdb`, `postgres`, or `sqlite`: a file in the volume of the one replica that this allows.
+  # -- `cockroachdb`, `postgres` or `sqlite`. SQLite is a file on the pod's volume and requires `replicas: 1`.
   kind: cockroachdb
-  # -- Its host. Required, except for `sqlite`.
+  # -- Database host. Required except for `sqlite`.
   host: ""
-  # -- Its port; 0: 26257 for CockroachDB, 5432 for PostgreSQL.
+  # -- Database port. 0: 26257 for CockroachDB, 5432 for PostgreSQL.
   port: 0
-  # -- Name of the database. It must exist and be this server's own.
+  # -- Database name. It must exist and be used only by Keyraft.
   name: keyraft
-  # -- User of the database.
+  # -- Database user.
   username: keyraft
   password:
-    # -- Secret with that user's password; empty where a certificate does instead.
+    # -- Secret with the database password. Set it to empty when using a client certificate.
     existingSecret: keyraft
-    # -- Its key in that secret.
+    # -- Key in that secret.
     key: db-password
   tls:
-    # -- `verify-full`, `verify-ca`, `require` (encrypts, but trusts anybody) or `disable`.
+    # -- `verify-full`, `verify-ca` (no host name check), `require` (encryption without verification) or `disable`.
     mode: verify-full
-    # -- Secret with the CA of the database in `ca.crt`; empty: the public CAs that the image knows.
+    # -- Secret with the database's CA in `ca.crt`, trusted in addition to the public CAs built into Keyraft.
     existingSecret: ""
-    # -- Whether that secret also has a certificate for the user, in `tls.crt` and `tls.key`.
+    # -- Authenticate with the client certificate in `tls.crt` and `tls.key` of that secret.
     clientCertificate: false
   migration:
-    # -- Bring the schema up to date in a job before pods start, not in the first pod that does.
+    # -- Run migrations in a Job before the pods start, instead of in the first pod.
     enabled: false
-    # -- User that may change the schema; empty: the same as above.
+    # -- Database user for migrations. Empty: `database.username`. A separate user must grant that user access to new tables.
     username: ""
     password:
-      # -- Secret with that user's password.
+      # -- Secret with the migration user's password.
       existingSecret: ""
-      # -- Its key in that secret.
+      # -- Key in that secret.
       key: db-password
 
 bootstrapAdmin:
-  # -- Name of the first administrator, made when the database is empty.
+  # -- Username of the first administrator, created when the database is empty.
   username: admin
   password:
-    # -- Secret with his password, at least 12 characters. Empty: nobody is made, and `keyraft bootstrap-admin user` in a pod makes one.
+    # -- Secret with the administrator's password, at least 12 characters. Empty: no administrator is created; run `keyraft bootstrap-admin user` in a pod.
     existingSecret: ""
-    # -- Its key in that secret.
+    # -- Key in that secret.
     key: admin-password
 
 proxy:
-  # -- Headers that tell the caller's address: `xforwarded`, `forwarded`, or empty where nothing stands before the pods.
+  # -- Headers that carry the client's IP address: `xforwarded`, `forwarded`, or empty if there is no proxy.
   headers: xforwarded
-  # -- Networks whose headers count. Name your ingress controller's alone: whoever is in here can pretend to be anybody's address.
+  # -- Networks whose proxy headers are trusted. Narrow it to your ingress controller: any host in these networks can spoof a client's IP address.
   trustedAddresses: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, fd00::/8]
 
 https:
-  # -- Secret of type `kubernetes.io/tls` with which pods speak https themselves, on 8443. Without it they speak http on 8080 to the proxy.
+  # -- Secret of type `kubernetes.io/tls` with which pods serve HTTPS on 8443. Empty: they serve HTTP on 8080, behind a proxy.
   existingSecret: ""
 
 cluster:
-  # -- Name of the cluster; one database serves one name. Never change it later.
+  # -- Cluster name. It is recorded in the database and cannot be changed later.
   name: keyraft
   certManager:
-    # -- Have cert-manager's CSI driver give each node its certificate. Without it nodes make their own of the master key and need nothing.
+    # -- Get node certificates from cert-manager's CSI driver instead of deriving them from the master key.
     enabled: false
-    # -- Issuer of those certificates; a CA for this cluster alone.
+    # -- Issuer of the node certificates. Use a CA that is dedicated to this cluster.
     issuer:
       name: ""
       kind: Issuer
       group: cert-manager.io
 
-# -- Further settings of the server, by section: `{log: {format: json}, threads: 2}`. They win over all above. `keyraft config reference` lists them.
+# -- Additional server settings by section, such as `{log: {format: json}, threads: 2}`. They override the values above. `keyraft config reference` lists them.
 settings: {}
 
-# -- Realms to import where they do not exist yet: `[{configMap: NAME}, {secret: NAME}]`, each key of them a file as Keycloak exports it.
+# -- Realms to import at startup unless they exist: `[{configMap: NAME}, {secret: NAME}]`. Each key is a file of a Keycloak export.
 realmImport: []
 
 persistence:
-  # -- Give each node a volume. Without one a pod that restarts joins as a new node; only with one do codes and counters outlive a stop of all pods.
+  # -- Give each pod a persistent volume. Without one, a replaced pod joins as a new node, and replacing all pods at once voids codes, counters and access tokens.
   enabled: true
-  # -- Size of each.
+  # -- Size of each volume.
   size: 4Gi
-  # -- Storage class; the cluster's default when empty. Local disks with fast syncs serve best.
+  # -- Storage class. Empty: the cluster's default. Prefer disks with fast `fsync`.
   storageClass: ""
-  # -- Annotations of the claims.
+  # -- Annotations of the volume claims.
   annotations: {}
 
 service:
   # -- `ClusterIP`, `NodePort` or `LoadBalancer`.
   type: ClusterIP
-  # -- Port of the service; 0: 443 with `https`, else 80.
+  # -- Service port. 0: 443 with `https`, otherwise 80.
   port: 0
   # -- Annotations of the service.
   annotations: {}
 
 ingress:
-  # -- Make an Ingress for the hosts in `hostname`.
+  # -- Create an Ingress for the hosts in `hostname`.
   enabled: false
-  # -- Its class; the cluster's default when empty.
+  # -- Ingress class. Empty: the cluster's default.
   className: ""
-  # -- Its annotations.
+  # -- Annotations of the Ingress.
   annotations: {}
-  # -- Secret with the certificate of the hosts; empty: the controller's own.
+  # -- Secret with the TLS certificate of the hosts. Empty: the controller's default certificate.
   tlsSecret: ""
 
 gateway:
-  # -- Make an HTTPRoute (Gateway API) for the hosts in `hostname`.
+  # -- Create an HTTPRoute (Gateway API) for the hosts in `hostname`.
   enabled: false
   # -- Gateways to attach to, such as `[{name: public, namespace: gateways}]`.
   parentRefs: []
-  # -- Its annotations.
+  # -- Annotations of the HTTPRoute.
   annotations: {}
 
 networkPolicy:
-  # -- Let through what the server uses and nothing else.
+  # -- Create a NetworkPolicy that allows only the traffic that Keyraft needs.
   enabled: true
-  # -- Who may reach the service, as peers of a NetworkPolicy; empty: anybody.
+  # -- NetworkPolicy peers that may reach the service. Empty: all.
   clients: []
-  # -- Who may read health and metrics; nodes always may. Default: pods of this Kubernetes cluster.
+  # -- Peers that may reach the health and metrics port. Default: all pods in the Kubernetes cluster. Kubelet probes are always allowed.
   monitoring: [{namespaceSelector: {}}]
-  # -- Where the database is, as peers; empty: anywhere, on its port.
+  # -- Peers where the database runs. Empty: any destination on the database port.
   database: []
-  # -- Ports on which applications and mail servers are called: back-channel logout, keys of clients, SMTP.
+  # -- Egress ports for back-channel logout, clients' JWKS URLs and SMTP.
   outboundPorts: [443, 465, 587]
-  # -- Further egress rules, as a NetworkPolicy has them.
+  # -- Additional egress rules.
   extraEgress: []
 
 metrics:
   serviceMonitor:
-    # -- Make a ServiceMonitor for the Prometheus operator.
+    # -- Create a ServiceMonitor for the Prometheus operator.
     enabled: false
-    # -- How often to scrape.
+    # -- Scrape interval.
     interval: 30s
-    # -- Labels by which your Prometheus finds it.
+    # -- Labels by which Prometheus selects the ServiceMonitor.
     labels: {}
   rules:
-    # -- Make a PrometheusRule with alerts.
+    # -- Create a PrometheusRule with alerts.
     enabled: false
-    # -- Labels by which your Prometheus finds it.
+    # -- Labels by which Prometheus selects the PrometheusRule.
     labels: {}
   dashboard:
-    # -- Make a ConfigMap with a Grafana dashboard.
+    # -- Create a ConfigMap with a Grafana dashboard.
     enabled: false
-    # -- Labels by which Grafana's sidecar finds it.
+    # -- Labels by which Grafana's sidecar selects the ConfigMap.
     labels: {grafana_dashboard: "1"}
 
 serviceAccount:
-  # -- Make a service account; pods get no token of it either way.
+  # -- Create a service account. Its token is never mounted.
   create: true
-  # -- Its name; the release's when empty.
+  # -- Name of the service account. Empty: derived from the release name.
   name: ""
-  # -- Its annotations.
+  # -- Annotations of the service account.
   annotations: {}
 
 shutdown:
-  # -- How long a pod that must go still serves, so that every proxy has heard of it.
+  # -- How long a terminating pod keeps serving, so that proxies can stop routing to it.
   delay: 10s
-  # -- How long requests in progress may then take.
+  # -- How long requests in progress may run after that delay.
   timeout: 20s
-  # -- Seconds after which the pod is killed; more than both together.
+  # -- Seconds until the pod is killed. It must exceed the delay plus the timeout.
   gracePeriod: 60
 
-# -- Requests and limits of a pod. A limit of processor time makes sign-ins slow in bursts, so there is none.
+# -- Resource requests and limits. There is no CPU limit, because throttling slows bursts of logins. Keep the memory limit well above `settings.cluster.max_state_mib` (default 1024), near which idle sessions are evicted to the database.
 resources:
   requests: {cpu: 500m, memory: 512Mi}
   limits: {memory: 2Gi}
 
-# -- How many pods a drain may take at a time; more than one costs a cluster of three its majority.
+# -- Number of pods that a drain may evict at once. More than one costs a three-node cluster its quorum.
 maxUnavailable: 1
 
-# -- How pods spread; each entry gets the selector of this release. Where machines lack the key of one, Kubernetes heeds none of them, so zones are kept apart by `affinity`.
+# -- Topology spread constraints; the chart adds the label selector. Kubernetes ignores all of them on nodes that lack one of the keys, so zones are spread by `affinity` instead.
 topologySpreadConstraints:
   - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway}
 
-# -- Security context of pods. `fsGroup` gives them their volume.
+# -- Pod security context. `fsGroup` makes the volume writable.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -205,7 +205,7 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 
-# -- Security context of containers.
+# -- Container security context.
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
@@ -215,31 +215,31 @@ securityContext:
 podAnnotations: {}
 # -- Labels of pods.
 podLabels: {}
-# -- Which machines pods may run on.
+# -- Node selector of pods.
 nodeSelector: {}
-# -- Taints that pods bear.
+# -- Tolerations of pods.
 tolerations: []
-# -- Affinity of pods. When empty, they go to different zones where they can.
+# -- Affinity of pods. Empty: prefer different zones.
 affinity: {}
 # -- Priority class of pods.
 priorityClassName: ""
 
-# -- Further variables of the server's container.
+# -- Additional environment variables of the Keyraft container.
 extraEnv: []
 # -- ConfigMaps and secrets whose keys become variables.
 extraEnvFrom: []
-# -- Further volumes of pods.
+# -- Additional volumes of pods.
 extraVolumes: []
-# -- Where the server's container has them.
+# -- Additional volume mounts of the Keyraft container.
 extraVolumeMounts: []
-# -- Containers that run before the server.
+# -- Init containers.
 initContainers: []
-# -- Containers that run beside it.
+# -- Sidecar containers.
 sidecars: []
-# -- Further objects, as YAML or as text; templates in them are carried out.
+# -- Additional Kubernetes objects, as YAML or as strings. They are rendered as templates.
 extraObjects: []
 
-# -- Name of all objects; made of the release's name when empty.
+# -- Base name of all objects. Empty: derived from the release name.
 fullnameOverride: ""
-# -- Values for charts above this one; nothing here reads them.
+# -- Values of parent charts. This chart does not use them.
 global: {}

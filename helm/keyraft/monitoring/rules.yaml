@@ -5,7 +5,7 @@
   labels: {severity: critical}
   annotations:
     summary: No node knows a leader. Nobody can sign in.
-    description: A majority of the nodes is gone or cut off. Run `keyraft cluster status` in a pod; the handbook has "Lost quorum".
+    description: A majority of the nodes is gone or cut off. Run `keyraft cluster status` in a pod; see "Lost quorum" in docs/kubernetes.md.
 - alert: KeyraftCanLoseNoNode
   expr: |
     sum(keyraft_cluster_ready{ {{- .nodes -}} }) <= floor(max(keyraft_cluster_voters{ {{- .nodes -}} }) / 2) + 1
