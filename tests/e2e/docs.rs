@@ -1,0 +1,250 @@
+//! The manual: the commands of the getting-started page work, and every relative link resolves.
+
+use std::{
+    collections::HashSet,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Context as _, Result, ensure};
+use keyraft_harness::{Child, free_port};
+
+const GETTING_STARTED: &str = "docs/getting-started.md";
+
+/// Printed after each block of the script, to attribute the output to its block.
+const SEPARATOR: &str = "--- end of block ---";
+
+/// Folders that hold no documentation of ours. Hidden folders are skipped too, except those below.
+const SKIPPED: [&str; 3] = ["target", "node_modules", "data"];
+const HIDDEN_BUT_OURS: [&str; 2] = [".ci", ".github"];
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+fn read(path: &Path) -> Result<String> {
+    std::fs::read_to_string(path).with_context(|| format!("reading {}", path.display()))
+}
+
+/// A fenced code block.
+struct Block {
+    language: String,
+    code: String,
+}
+
+/// Splits a Markdown page into its prose and its fenced code blocks.
+fn split(page: &str) -> (String, Vec<Block>) {
+    let (mut prose, mut blocks) = (String::new(), Vec::new());
+    let mut open: Option<Block> = None;
+    for line in page.lines() {
+        if let Some(language) = line.trim().strip_prefix("```") {
+            match open.take() {
+                Some(block) => blocks.push(block),
+                None => open = Some(Block { language: language.to_owned(), code: String::new() }),
+            }
+            continue;
+        }
+        let text = open.as_mut().map_or(&mut prose, |block| &mut block.code);
+        text.push_str(line);
+        text.push('\n');
+    }
+    (prose, blocks)
+}
+
+/// An `sh` block, and the `text` block after it that shows its output.
+struct Step {
+    commands: String,
+    shown: String,
+}
+
+fn steps(page: &str) -> Vec<Step> {
+    let mut steps: Vec<Step> = Vec::new();
+    for Block { language, code } in split(page).1 {
+        if language == "sh" {
+            steps.push(Step { commands: code, shown: String::new() });
+        } else if let ("text", Some(step)) = (language.as_str(), steps.last_mut()) {
+            step.shown = code;
+        }
+    }
+    steps
+}
+
+/// Whether each line of `shown` occurs in a line of `output`; `…` stands for any text.
+fn shows(output: &str, shown: &str) -> bool {
+    let fits = |line: &str, pattern: &str| {
+        pattern.split('…').try_fold(line, |rest, part| Some(rest.split_once(part)?.1)).is_some()
+    };
+    shown.lines().all(|pattern| output.lines().any(|line| fits(line, pattern)))
+}
+
+/// Runs `script` in `folder`, without the settings and HTTP proxies of the test's own environment.
+fn bash(folder: &Path, script: &str) -> Command {
+    let mut command = Command::new("bash");
+    command
+        .args(["-euo", "pipefail", "-c", script])
+        .current_dir(folder)
+        .env_clear()
+        .env("PATH", std::env::var_os("PATH").unwrap_or_default())
+        .env("TMPDIR", folder)
+        .env("BINARY", env!("CARGO_BIN_EXE_keyraft"));
+    command
+}
+
+#[tokio::test]
+async fn getting_started_commands_print_what_the_page_shows() -> Result<()> {
+    let (port, management) = (free_port()?, free_port()?);
+    let page = read(&root().join(GETTING_STARTED))?
+        .replace("localhost:8080", &format!("localhost:{port}"))
+        .replace("cargo run --", "\"$BINARY\"");
+    let steps = steps(&page);
+    let (start, steps) = steps.split_first().context("the page has no commands")?;
+
+    let folder = Child::folder("docs")?;
+    let mut command = bash(&folder, &format!("exec {}", start.commands));
+    command
+        .env("KEYRAFT_HTTP_HOST", "127.0.0.1")
+        .env("KEYRAFT_HTTP_PORT", port.to_string())
+        .env("KEYRAFT_HTTP_MANAGEMENT_PORT", management.to_string());
+    let mut server = Child::start("keyraft", folder.clone(), &mut command)?;
+    let log = folder.join("log");
+    server.wait_until(async || read(&log).is_ok_and(|log| shows(&log, &start.shown))).await?;
+    let greeting = server.whole_log();
+    let (_, rest) = greeting.split_once("with the password ").context("no password was printed")?;
+    let password = rest.split_whitespace().next().context("the password is empty")?;
+
+    // One shell runs all blocks, because later ones use the variables of earlier ones.
+    let blocks: Vec<&str> = steps.iter().map(|step| step.commands.as_str()).collect();
+    let script = blocks.join(&format!("echo '{SEPARATOR}'\n"));
+    let ran = bash(&folder, &script).env("ADMIN_PASSWORD", password).output()?;
+    let (stdout, stderr) = (String::from_utf8_lossy(&ran.stdout), String::from_utf8_lossy(&ran.stderr));
+    ensure!(ran.status.success(), "the commands failed:\n{stdout}\n{stderr}\n{}", server.log());
+
+    let outputs: Vec<&str> = stdout.split(SEPARATOR).collect();
+    ensure!(outputs.len() == steps.len(), "not every block ran:\n{stdout}");
+    for (Step { commands, shown }, output) in steps.iter().zip(outputs) {
+        ensure!(shows(output, shown), "{commands}printed:\n{output}\nbut the page shows:\n{shown}");
+    }
+    // These hold even if the page stops showing any output.
+    for field in [r#""preferred_username":"alice""#, r#""id_token":"ey"#, r#""refresh_token":"ey"#] {
+        ensure!(stdout.contains(field), "no response contains {field}:\n{stdout}");
+    }
+    Ok(())
+}
+
+#[test]
+fn readme_steps_are_commands_of_the_getting_started_page() -> Result<()> {
+    let tested = steps(&read(&root().join(GETTING_STARTED))?);
+    let readme = read(&root().join("README.md"))?;
+    let section = readme.split("\n## ").find(|section| section.starts_with("Connect an application"));
+    let quoted = steps(section.context("the README has no section \"Connect an application\"")?);
+
+    ensure!(!quoted.is_empty(), "the README's steps have no commands");
+    for Step { commands, .. } in quoted {
+        ensure!(tested.iter().any(|step| step.commands == commands), "not in {GETTING_STARTED}:\n{commands}");
+    }
+    Ok(())
+}
+
+/// Collects the Markdown files below `folder`.
+fn find_pages(folder: &Path, pages: &mut Vec<PathBuf>) -> Result<()> {
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+        let is_hidden = name.starts_with('.') && !HIDDEN_BUT_OURS.contains(&name.as_str());
+        if entry.file_type()?.is_dir() {
+            if !is_hidden && !SKIPPED.contains(&name.as_str()) {
+                find_pages(&path, pages)?;
+            }
+        } else if is_markdown(&path) {
+            pages.push(path);
+        }
+    }
+    Ok(())
+}
+
+fn is_markdown(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "md")
+}
+
+/// The targets of a page's links and images: inline, by reference and in HTML. Code is left out.
+fn links(page: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    for paragraph in split(page).0.split("\n\n") {
+        let text: String = paragraph.split('`').step_by(2).collect();
+        for (opening, closing) in [("](", ')'), (" src=\"", '"'), (" href=\"", '"')] {
+            let targets = text.split(opening).skip(1).filter_map(|rest| rest.split(closing).next());
+            found.extend(targets.filter_map(|target| target.split_whitespace().next()).map(str::to_owned));
+        }
+        let definitions = text.lines().filter_map(|line| line.strip_prefix('[')?.split_once("]: "));
+        for (_, rest) in definitions.filter(|(label, _)| !label.starts_with('^') && !label.contains(']')) {
+            found.extend(rest.split_whitespace().next().map(str::to_owned));
+        }
+    }
+    found
+}
+
+/// The anchors that GitHub generates for a page's headings.
+fn anchors(page: &str) -> HashSet<String> {
+    let mut found = HashSet::new();
+    for line in split(page).0.lines().filter(|line| line.starts_with('#')) {
+        let Some(title) = line.trim_start_matches('#').strip_prefix(' ') else { continue };
+        let mut slug = title.trim().to_lowercase().replace(' ', "-");
+        slug.retain(|character| character.is_alphanumeric() || matches!(character, '-' | '_'));
+        let (mut anchor, mut repeats) = (slug.clone(), 0);
+        while !found.insert(anchor) {
+            repeats += 1;
+            anchor = format!("{slug}-{repeats}");
+        }
+    }
+    found
+}
+
+/// Checks one link of `page`. URLs with a scheme are not followed.
+fn check_link(page: &Path, link: &str) -> Result<()> {
+    if link.contains("://") || link.starts_with("mailto:") {
+        return Ok(());
+    }
+    let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let folder = page.parent().context("a page is in a folder")?;
+    let target = if file.is_empty() { page.to_owned() } else { folder.join(file) };
+    let target = target.canonicalize().context("no such file")?;
+    ensure!(target.starts_with(root().canonicalize()?), "outside the repository");
+    if !anchor.is_empty() && is_markdown(&target) {
+        ensure!(anchors(&read(&target)?).contains(anchor), "no such heading");
+    }
+    Ok(())
+}
+
+#[test]
+fn relative_links_images_and_anchors_resolve() -> Result<()> {
+    let root = root().canonicalize()?;
+    let mut pages = Vec::new();
+    find_pages(&root, &mut pages)?;
+    ensure!(pages.contains(&root.join(GETTING_STARTED)), "the search for pages misses {GETTING_STARTED}");
+
+    let mut broken = Vec::new();
+    for page in &pages {
+        for link in links(&read(page)?) {
+            if let Err(error) = check_link(page, &link) {
+                broken.push(format!("{}: {link}: {error}", page.strip_prefix(&root)?.display()));
+            }
+        }
+    }
+    ensure!(broken.is_empty(), "broken links:\n{}", broken.join("\n"));
+    Ok(())
+}
+
+#[test]
+fn link_check_finds_every_kind_of_link_and_rejects_broken_ones() {
+    let page = "[`a`](a.md#x) ![b](b.png \"B\") `[no](code)` <img src=\"c.png\">\n\n[d]: d.md\n```\n[no](block)\n```";
+    assert_eq!(links(page), ["a.md#x", "b.png", "c.png", "d.md"]);
+
+    let expected = HashSet::from(["1-the-db-section", "1-the-db-section-1"].map(str::to_owned));
+    assert_eq!(anchors("# 1. The `db` section\n## 1. The db section\n```\n# comment\n```"), expected);
+
+    let readme = root().join("README.md");
+    assert!(check_link(&readme, "#keyraft").is_ok());
+    for broken in ["docs/missing.md", "#missing", "docs/getting-started.md#missing", ".."] {
+        assert!(check_link(&readme, broken).is_err(), "{broken}");
+    }
+}
