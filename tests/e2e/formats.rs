@@ -1,0 +1,76 @@
+//! Opens what earlier releases stored, in `tests/fixtures/format-*`, and uses all of it.
+//!
+//! The SQLite fixtures are opened by default, and the PostgreSQL dumps when `KEYRAFT_TEST_DB` is `pg`.
+
+mod accounts;
+mod answers;
+mod fixture;
+mod manifest;
+mod state;
+
+use anyhow::{Context as _, Result, ensure};
+use http::Method;
+use serde_json::json;
+
+use self::fixture::{Disk, Fixture};
+
+#[tokio::test]
+async fn stored_formats_open_with_their_database_and_disk() -> Result<()> {
+    open_every_format(Disk::Kept).await
+}
+
+#[tokio::test]
+async fn stored_formats_open_from_the_database_alone_after_the_disk_is_lost() -> Result<()> {
+    open_every_format(Disk::Lost).await
+}
+
+async fn open_every_format(disk: Disk) -> Result<()> {
+    for format in fixture::formats()? {
+        let name = format.display();
+        let fixture = Fixture::open(&format, disk).await.with_context(|| format!("opening {name}"))?;
+        use_everything(&fixture).await.with_context(|| format!("using {name}\n{}", fixture.keyraft.log()))?;
+    }
+    Ok(())
+}
+
+async fn use_everything(fixture: &Fixture) -> Result<()> {
+    // Comparisons come first, because signing in changes sessions, events and password hashes.
+    answers::check_admin_answers(fixture).await?;
+    answers::check_exports(fixture)?;
+    accounts::check(fixture).await?;
+    for recorded in &fixture.manifest.states {
+        state::check(fixture, recorded).await.with_context(|| format!("state in the {}", recorded.name))?;
+    }
+    check_writes_survive_restarts(fixture).await
+}
+
+/// Restarts on new log entries behind the old ones, then on a new snapshot of the old state.
+async fn check_writes_survive_restarts(fixture: &Fixture) -> Result<()> {
+    let user = json!({
+        "username": "newcomer", "enabled": true, "email": "newcomer@example.test",
+        "firstName": "New", "lastName": "Comer",
+        "credentials": [{ "type": "password", "value": fixture.manifest.accounts.password }],
+    });
+    fixture.keyraft.admin(Method::POST, "/admin/realms/shop/users", Some(user)).await?;
+    let web = fixture.web();
+    let tokens = web.sign_in("newcomer", &[]).await?;
+
+    for from_new_snapshot in [false, true] {
+        if from_new_snapshot {
+            // A single node has no command that writes a snapshot.
+            if !fixture.manifest.settings.contains_key("KEYRAFT_CLUSTER_EXPECT") {
+                break;
+            }
+            fixture.run(&["cluster", "snapshot"])?;
+        }
+        fixture.restart().await?;
+
+        let refreshed = web.refresh(tokens.text("refresh_token")?).await?;
+        ensure!(refreshed.status == 200, "a new session is lost in a restart: {refreshed:?}");
+        for recorded in &fixture.manifest.states {
+            let checked = state::check_repeatable(fixture, recorded).await;
+            checked.with_context(|| format!("state in the {}, after a restart", recorded.name))?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,240 @@
+//! Unpacks a fixture and runs the current binary on it.
+
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result, ensure};
+use keyraft_harness::{Agent, Child, Database, Keyraft, folder, free_port};
+use url::Url;
+
+use super::manifest::{Manifest, Strings};
+use crate::shop::{Reply, reply};
+
+const BINARY: &str = env!("CARGO_BIN_EXE_keyraft");
+const POLL: Duration = Duration::from_millis(50);
+
+/// Whether the node still has its Raft log, snapshot and disk cache.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Disk {
+    Kept,
+    Lost,
+}
+
+/// A server that runs on a copy of a fixture. The fields drop in order: the server stops first.
+pub(super) struct Fixture {
+    pub(super) keyraft: Keyraft,
+    pub(super) manifest: Manifest,
+    pub(super) disk: Disk,
+    settings: Strings,
+    pub(super) work: WorkFolder,
+    _database: Option<Database>,
+}
+
+/// A folder that is removed with the value.
+pub(super) struct WorkFolder(pub(super) PathBuf);
+
+impl Drop for WorkFolder {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+/// The folders `format-1`, `format-2` and so on.
+pub(super) fn formats() -> Result<Vec<PathBuf>> {
+    let mut formats = Vec::new();
+    for entry in std::fs::read_dir(folder().join("fixtures"))? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().starts_with("format-") {
+            formats.push(entry.path());
+        }
+    }
+    ensure!(!formats.is_empty(), "tests/fixtures has no format-* folder");
+    formats.sort();
+    Ok(formats)
+}
+
+impl Fixture {
+    /// Starts the server in production mode on the format's fixture for this run's database.
+    pub(super) async fn open(format: &Path, disk: Disk) -> Result<Self> {
+        let database = Database::of_this_test()?;
+        let source = format.join(if database.is_some() { "postgres" } else { "sqlite" });
+        let manifest: Manifest = serde_json::from_slice(&gunzip(&source.join("manifest.json.gz"))?)?;
+        let work = WorkFolder(Child::folder("format")?);
+        output(Command::new("tar").arg("-xzf").arg(source.join("data.tar.gz")).current_dir(&work.0))?;
+        let data = work.0.join("data");
+        if disk == Disk::Lost {
+            remove_all_but_sqlite(&data)?;
+        }
+        if let Some(database) = &database {
+            let dump = work.0.join("dump.sql");
+            std::fs::write(&dump, gunzip(&source.join("dump.sql.gz"))?)?;
+            database.restore(&dump)?;
+        }
+
+        let mut settings = manifest.settings.clone();
+        settings.extend(local_settings(&data, database.as_ref())?);
+        let pairs: Vec<_> = settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        let needs_reform = disk == Disk::Lost && database.is_some();
+        let keyraft = tokio::select! {
+            started = Keyraft::start_with(BINARY, &["start"], &pairs) => started?,
+            never = reform(&settings), if needs_reform => match never {},
+        };
+        let fixture = Self { keyraft, manifest, disk, settings, work, _database: database };
+        fixture.wait_until_ready().await?;
+        if disk == Disk::Lost {
+            // `iat` counts seconds, so access tokens issued in the new epoch's first second are refused too.
+            tokio::time::sleep(Duration::from_millis(1_100)).await;
+        }
+        Ok(fixture)
+    }
+
+    /// Kills the server and starts it again.
+    pub(super) async fn restart(&self) -> Result<()> {
+        self.keyraft.crash().await?;
+        self.wait_until_ready().await
+    }
+
+    async fn wait_until_ready(&self) -> Result<()> {
+        let url = format!("http://127.0.0.1:{}/health/ready", self.settings["KC_HTTP_MANAGEMENT_PORT"]);
+        let started = Instant::now();
+        while !self.keyraft.http().get(&url).send().await?.status().is_success() {
+            ensure!(started.elapsed() < Duration::from_mins(1), "not ready:\n{}", self.keyraft.log());
+            tokio::time::sleep(POLL).await;
+        }
+        Ok(())
+    }
+
+    /// Runs another command with the server's settings.
+    pub(super) fn run(&self, arguments: &[&str]) -> Result<()> {
+        run(&self.settings, arguments)
+    }
+
+    /// A browser with these cookies.
+    pub(super) fn browser(&self, cookies: &Strings) -> Result<Agent> {
+        let server = Url::parse(self.keyraft.url())?;
+        let mut agent = Agent::new(&self.keyraft);
+        for (name, value) in cookies {
+            agent.plant(server.host_str().context("the server's URL has no host")?, name, value);
+        }
+        Ok(agent)
+    }
+
+    pub(super) fn client<'a>(&'a self, realm: &'a str, client_id: &'a str) -> Client<'a> {
+        Client { fixture: self, realm, id: client_id, secret: &self.manifest.accounts.client_secret }
+    }
+
+    /// The client that most of the recorded tokens belong to.
+    pub(super) fn web(&self) -> Client<'_> {
+        self.client("shop", "web")
+    }
+}
+
+/// The settings that differ from run to run.
+fn local_settings(data: &Path, database: Option<&Database>) -> Result<Strings> {
+    let mut settings = vec![
+        ("KEYRAFT_DATA_DIR", data.display().to_string()),
+        ("KC_HTTP_ENABLED", "true".to_owned()),
+        ("KC_HTTP_MANAGEMENT_PORT", free_port()?.to_string()),
+        ("KC_SHUTDOWN_DELAY", "0s".to_owned()),
+    ];
+    if let Some(database) = database {
+        let port = free_port()?;
+        settings.extend([
+            ("KEYRAFT_DB_URL", database.url()),
+            ("KEYRAFT_CLUSTER_LISTEN", "127.0.0.1".to_owned()),
+            ("KEYRAFT_CLUSTER_PORT", port.to_string()),
+            ("KEYRAFT_CLUSTER_NODES", format!("127.0.0.1:{port}")),
+        ]);
+    }
+    Ok(settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+}
+
+/// Runs `cluster reform` once the node listens. Without it, a node with an empty disk waits for a minute.
+async fn reform(settings: &Strings) -> std::convert::Infallible {
+    loop {
+        tokio::time::sleep(4 * POLL).await;
+        if run(settings, &["cluster", "reform"]).is_ok() {
+            return std::future::pending().await;
+        }
+    }
+}
+
+fn remove_all_but_sqlite(data: &Path) -> Result<()> {
+    for entry in std::fs::read_dir(data)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            std::fs::remove_dir_all(entry.path())?;
+        } else if !entry.file_name().to_string_lossy().starts_with("keyraft.db") {
+            std::fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+fn run(settings: &Strings, arguments: &[&str]) -> Result<()> {
+    output(Command::new(BINARY).env_clear().envs(settings).args(arguments)).map(drop)
+}
+
+fn gunzip(file: &Path) -> Result<Vec<u8>> {
+    output(Command::new("gzip").arg("-dc").arg(file))
+}
+
+fn output(command: &mut Command) -> Result<Vec<u8>> {
+    let done = command.output().with_context(|| format!("starting {command:?}"))?;
+    ensure!(done.status.success(), "{command:?}: {}", String::from_utf8_lossy(&done.stderr));
+    Ok(done.stdout)
+}
+
+/// A confidential client of the fixture.
+pub(super) struct Client<'a> {
+    fixture: &'a Fixture,
+    realm: &'a str,
+    id: &'a str,
+    pub(super) secret: &'a str,
+}
+
+impl Client<'_> {
+    pub(super) fn endpoint(&self, name: &str) -> String {
+        format!("{}/realms/{}/protocol/openid-connect/{name}", self.fixture.keyraft.url(), self.realm)
+    }
+
+    /// An authorization request for the code flow.
+    pub(super) fn authorization_url(&self, more: &[(&str, &str)]) -> Result<String> {
+        let redirect_uri = self.fixture.manifest.accounts.redirect_uri.as_str();
+        let query = [("client_id", self.id), ("response_type", "code"), ("redirect_uri", redirect_uri)];
+        Ok(Url::parse_with_params(&self.endpoint("auth"), query.iter().chain(more))?.into())
+    }
+
+    async fn post(&self, endpoint: &str, form: &[(&str, &str)]) -> Result<Reply> {
+        let request = self.fixture.keyraft.http().post(self.endpoint(endpoint));
+        reply(request.basic_auth(self.id, Some(self.secret)).form(form)).await
+    }
+
+    pub(super) async fn grant(&self, grant_type: &str, form: &[(&str, &str)]) -> Result<Reply> {
+        self.post("token", &[&[("grant_type", grant_type)], form].concat()).await
+    }
+
+    /// Uses the password grant.
+    pub(super) async fn sign_in(&self, username: &str, more: &[(&str, &str)]) -> Result<Reply> {
+        let password = self.fixture.manifest.accounts.password.as_str();
+        self.grant("password", &[&[("username", username), ("password", password)], more].concat()).await
+    }
+
+    pub(super) async fn redeem(&self, code: &str) -> Result<Reply> {
+        let redirect_uri = self.fixture.manifest.accounts.redirect_uri.as_str();
+        self.grant("authorization_code", &[("code", code), ("redirect_uri", redirect_uri)]).await
+    }
+
+    pub(super) async fn refresh(&self, token: &str) -> Result<Reply> {
+        self.grant("refresh_token", &[("refresh_token", token)]).await
+    }
+
+    /// Introspects a token.
+    pub(super) async fn is_active(&self, token: &str) -> Result<bool> {
+        let reply = self.post("token/introspect", &[("token", token)]).await?;
+        reply.body["active"].as_bool().with_context(|| format!("introspection failed: {reply:?}"))
+    }
+}

@@ -1,0 +1,108 @@
+//! The credentials, tokens and responses that `tests/fixtures/record_format.py` saves with a fixture.
+//!
+//! Old manifests never change, so a field added for a later format needs a default.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+/// Names and values.
+pub(super) type Strings = BTreeMap<String, String>;
+
+#[derive(Deserialize)]
+pub(super) struct Manifest {
+    /// The environment variables that the stored state depends on.
+    pub(super) settings: Strings,
+    pub(super) accounts: Accounts,
+    pub(super) states: Vec<State>,
+    /// Response bodies by path.
+    pub(super) admin_answers: BTreeMap<String, Value>,
+    /// The output of `keyraft export` by realm.
+    pub(super) exports: BTreeMap<String, Value>,
+}
+
+/// Credentials that are stored in the database. All users share one password, all clients one secret.
+#[derive(Deserialize)]
+pub(super) struct Accounts {
+    pub(super) password: String,
+    pub(super) client_secret: String,
+    pub(super) redirect_uri: String,
+    pub(super) otp_secret: String,
+    /// One user for each password hash algorithm.
+    pub(super) password_users: Vec<String>,
+    pub(super) next_hotp_counter: u64,
+    /// A token with one use left.
+    pub(super) initial_access_token: String,
+    pub(super) registered_client: RegisteredClient,
+}
+
+#[derive(Deserialize)]
+pub(super) struct RegisteredClient {
+    pub(super) client_id: String,
+    pub(super) client_secret: String,
+    pub(super) registration_access_token: String,
+}
+
+/// One of each kind of replicated state.
+#[derive(Deserialize)]
+pub(super) struct State {
+    /// Where it is on disk: `snapshot` or `log`.
+    pub(super) name: String,
+    pub(super) browser: BrowserSession,
+    pub(super) live_grants: Vec<Grant>,
+    pub(super) ended_grants: Vec<Grant>,
+    /// The cookies of a browser that has signed out since.
+    pub(super) ended_cookies: Strings,
+    pub(super) rotation: Rotation,
+    pub(super) revoked_access_token: String,
+    pub(super) locked_user: String,
+    pub(super) pending: Pending,
+    pub(super) links: Links,
+}
+
+#[derive(Deserialize)]
+pub(super) struct BrowserSession {
+    pub(super) username: String,
+    pub(super) cookies: Strings,
+    pub(super) grants: Vec<Grant>,
+}
+
+/// A token response.
+#[derive(Deserialize)]
+pub(super) struct Grant {
+    /// A description for failure messages.
+    pub(super) what: String,
+    pub(super) realm: String,
+    pub(super) client_id: String,
+    pub(super) access_token: String,
+    pub(super) refresh_token: Option<String>,
+    pub(super) id_token: Option<String>,
+}
+
+/// Two sessions that were refreshed once: the spent token of one, and the current tokens of the other.
+#[derive(Deserialize)]
+pub(super) struct Rotation {
+    pub(super) spent: String,
+    pub(super) current: Grant,
+}
+
+/// Requests that were under way.
+#[derive(Deserialize)]
+pub(super) struct Pending {
+    pub(super) spent_code: String,
+    pub(super) unused_code: String,
+    pub(super) waiting_device_code: String,
+    pub(super) approved_device_code: String,
+    pub(super) request_uri: String,
+}
+
+/// Links that were sent by email.
+#[derive(Deserialize)]
+pub(super) struct Links {
+    pub(super) spent: String,
+    pub(super) unused: String,
+    pub(super) invitation: String,
+    /// The admin API path that exists once the invitation is accepted.
+    pub(super) invited_member: String,
+}
