@@ -1,12 +1,7 @@
 //! Many at once: what may happen once happens once, and limits hold.
 
-#![allow(missing_docs, clippy::unwrap_used, clippy::panic, reason = "these are tests")]
-
-mod common;
-
 use std::future::Future;
 
-use common::{CODE, Folder, alice, at_shop, five_attempts, lab, redeem, shop, sign_in, start};
 use keyraft_cluster::{
     Cluster, Error,
     command::{
@@ -16,6 +11,8 @@ use keyraft_cluster::{
     session::{Kind, Notes},
 };
 use keyraft_model::{DurationMs, UserId};
+
+use crate::common::{CODE, Folder, alice, at_shop, five_attempts, lab, redeem, shop, sign_in, start};
 
 /// Runs so many of a thing at once and returns what each came to.
 async fn at_once<T, F>(count: u64, thing: impl Fn(u64) -> F) -> Vec<T>

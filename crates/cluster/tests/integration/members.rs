@@ -1,14 +1,9 @@
 //! How a cluster comes about, and how its members come and go.
 
-#![allow(missing_docs, unreachable_pub, clippy::unwrap_used, clippy::panic, reason = "these are tests")]
-
-#[path = "../common/mod.rs"]
-mod common;
 mod lab;
 
 use std::{collections::BTreeSet, time::Duration};
 
-use common::{CODE, sign_in};
 use futures::future::join_all;
 use keyraft_cluster::{
     Error, Operation, Role,
@@ -17,6 +12,8 @@ use keyraft_cluster::{
     session::Kind,
 };
 use lab::{Lab, copy, eventually, voters};
+
+use crate::common::{self, CODE, sign_in};
 
 /// Three nodes that serve.
 async fn three() -> Lab {

@@ -1,8 +1,5 @@
 //! What is imported is exported again; what is fresh is what Keycloak exports of a fresh realm.
 
-#[path = "../../../tests/fixtures/leaves.rs"]
-mod leaves;
-
 use std::path::PathBuf;
 
 use keyraft_core::{
@@ -14,8 +11,9 @@ use keyraft_core::{
 use keyraft_crypto::{Secret, password::Hasher, seal::MasterKeys};
 use keyraft_model::{Rest, UnixMs};
 use keyraft_store::{Db, Settings};
-use leaves::differences;
 use serde_json::{Value, json};
+
+use crate::leaves::differences;
 
 const NOW: UnixMs = UnixMs(1_800_000_000_000);
 
@@ -58,10 +56,10 @@ impl Drop for House {
     }
 }
 
-const RICH: &str = include_str!("../../../tests/fixtures/rich-realm.json");
-const ORGANIZATIONS: &str = include_str!("../../../tests/fixtures/organizations-realm.json");
-const FRESH_DEMO: &str = include_str!("../../../tests/fixtures/fresh-demo-export.json");
-const FRESH_MASTER: &str = include_str!("../../../tests/fixtures/fresh-master-export.json");
+const RICH: &str = include_str!("../../../../tests/fixtures/rich-realm.json");
+const ORGANIZATIONS: &str = include_str!("../../../../tests/fixtures/organizations-realm.json");
+const FRESH_DEMO: &str = include_str!("../../../../tests/fixtures/fresh-demo-export.json");
+const FRESH_MASTER: &str = include_str!("../../../../tests/fixtures/fresh-master-export.json");
 
 fn fixture(text: &str) -> Value {
     serde_json::from_str(text).expect("is JSON")

@@ -1,14 +1,13 @@
 //! What invitations to organizations promise, on every database.
 
-#[expect(dead_code, reason = "these tests look at rows through the families alone")]
-mod support;
-
 use keyraft_model::{Invitation, Organization, Realm, RealmId, UnixMs};
 use keyraft_store::{
     Db, Error,
     invitations::{self, InvitationQuery},
     organizations, realms,
 };
+
+use crate::support;
 
 fn invitation(id: &str, organization: &str, email: &str, expires: i64) -> Invitation {
     let (first_name, last_name) = (Some("Zoë".into()), Some("O'Neil".into()));

@@ -1,8 +1,6 @@
 //! Nodes for tests: cores over one database and one cluster; the database is a file or a throwaway PostgreSQL that can
 //! be stopped. Where PostgreSQL's programs are not installed, tests on it are skipped and say so.
 
-#![allow(dead_code, reason = "each test binary uses its own part")]
-
 use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},

@@ -1,11 +1,10 @@
 //! What the server keeps for itself, on every database: leases, epochs, documents; and that it seals what is secret.
 
-mod support;
-
 use keyraft_model::{Client, Component, Credential, Realm, User};
 use keyraft_store::{clients, cluster, components, credentials, leases, realms, server_state, users};
-use support::Fresh;
 use tokio::task::JoinSet;
+
+use crate::support::{self, Fresh};
 
 #[tokio::test]
 async fn a_lease_is_held_by_one_and_its_fence_rises_with_the_holder() {

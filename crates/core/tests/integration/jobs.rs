@@ -1,7 +1,5 @@
 //! Jobs in the background: one node does them, and another when that one is gone.
 
-mod support;
-
 use std::{
     sync::atomic::{AtomicU32, Ordering},
     time::Duration,
@@ -9,7 +7,8 @@ use std::{
 
 use keyraft_core::{Core, jobs, jobs::Job, loops::Pulse, outbound::Outbound, seal};
 use keyraft_crypto::password::Hasher;
-use support::{Folder, Place, cluster, masters, store, within};
+
+use crate::support::{Folder, Place, cluster, masters, store, within};
 
 static HERE: AtomicU32 = AtomicU32::new(0);
 static THERE: AtomicU32 = AtomicU32::new(0);

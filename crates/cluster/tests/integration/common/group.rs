@@ -53,11 +53,6 @@ impl Nodes {
         self.running.keys().copied().collect()
     }
 
-    /// Where a node listens.
-    pub fn address(&self, id: u64) -> SocketAddr {
-        self.members[&id].addr.parse().unwrap()
-    }
-
     /// The seeds of the CA that nodes started from here on get.
     pub fn set_seeds(&mut self, seeds: &[[u8; 32]]) {
         self.seeds = seeds.to_vec();

@@ -1,8 +1,5 @@
 //! What the families promise, on every database.
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod search;
 mod shortlists;
 
@@ -15,7 +12,8 @@ use keyraft_store::{
     organizations::{self, MemberQuery},
     realm_parts, realms, role_lists, roles, server_state, users,
 };
-use support::Fresh;
+
+use crate::support::{self, Fresh};
 
 fn realm(id: &str) -> Realm {
     let mut realm = Realm { id: id.into(), realm: id.to_uppercase(), ..Realm::default() };

@@ -8,7 +8,8 @@ use keyraft_store::{
     users::{self, NewUser, shortlists},
 };
 
-use crate::{support, user, with_realm};
+use super::{user, with_realm};
+use crate::support;
 
 const STARTS: [&str; 12] =
     ["m", "ma", "mar", "maria", "m\u{fc}", "m\u{fc}ller", "m\u{fc}ller1", "p", "p1", "z", "zed", "q"];
@@ -56,7 +57,7 @@ impl<'a> Crowd<'a> {
     }
 
     async fn add(&mut self, user: User) {
-        crate::add(self.db, &self.realm, &user).await;
+        super::add(self.db, &self.realm, &user).await;
         self.people.insert(user.username.clone(), user);
     }
 

@@ -3,12 +3,6 @@
 //! A proxy between the store and PostgreSQL loses answers, cuts, refuses, falls silent. On a machine without
 //! PostgreSQL these tests are skipped.
 
-#[path = "../../../tests/harness/fault_proxy.rs"]
-#[expect(unreachable_pub, reason = "the harness of the binary's tests has it too")]
-mod fault_proxy;
-#[expect(dead_code, reason = "these tests are of PostgreSQL alone")]
-mod support;
-
 use std::{
     path::PathBuf,
     sync::{
@@ -18,9 +12,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fault_proxy::{Fault, FaultProxy, Point, Upstream, Weather};
 use keyraft_model::{Realm, RealmId, User};
 use keyraft_store::{Db, Error, Isolation, Settings, Tx, UserQuery, data_keys, realms, server_state, users};
+
+use crate::fault_proxy::{Fault, FaultProxy, Point, Upstream, Weather};
+use crate::support;
 
 /// A caller hears "unavailable" by then, and a little later on a busy machine.
 const PATIENCE: Duration = Duration::from_millis(2_500);

@@ -1,9 +1,9 @@
 //! Every statement, on every database: its words, its parse, one run.
 
-mod support;
-
 use keyraft_store::{migrate, statements};
 use sqlx::{Connection, Executor, PgConnection, SqliteConnection, Statement, TypeInfo};
+
+use crate::support;
 
 /// Words outside the common subset of CockroachDB, PostgreSQL and SQLite.
 const DENIED: [&str; 36] = [

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use keyraft_model::{User, text};
 use keyraft_store::{UserQuery, users};
 
-use crate::{add, names, support, user, with_realm};
+use super::{add, names, user, with_realm};
+use crate::support;
 
 #[tokio::test]
 async fn users_are_searched_as_keycloak_does() {

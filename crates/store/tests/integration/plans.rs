@@ -3,9 +3,6 @@
 //! Forty thousand users by default; `KEYRAFT_TEST_USERS` names another number (a million takes some minutes) and
 //! has the times of each kind of read printed. On a machine without PostgreSQL these tests are skipped.
 
-#[expect(dead_code, reason = "these tests are of PostgreSQL alone")]
-mod support;
-
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -19,6 +16,8 @@ use keyraft_store::{
 use sqlx::{
     AssertSqlSafe, Connection as _, Executor as _, PgConnection, Row as _, Statement as _, TypeInfo as _,
 };
+
+use crate::support;
 
 /// The tables that grow with the users.
 const LARGE: [&str; 6] = ["usr", "usr_attr", "usr_role", "usr_grp", "credential", "consent"];

@@ -1,9 +1,5 @@
 //! What survives a process that is killed, and what does not pass for whole.
 
-#![allow(missing_docs, clippy::unwrap_used, clippy::panic, reason = "these are tests")]
-
-mod common;
-
 use std::{
     fs,
     io::{BufRead, BufReader, Write},
@@ -11,7 +7,6 @@ use std::{
     process::{Child, Command as Process, Stdio},
 };
 
-use common::{CODE, Folder, HOUR, alice, five_attempts, lab, redeem, sign_in};
 use keyraft_cluster::{
     Cluster, Error, Settings,
     command::{
@@ -19,6 +14,8 @@ use keyraft_cluster::{
     },
     session::Kind,
 };
+
+use crate::common::{self, CODE, Folder, HOUR, alice, five_attempts, lab, redeem, sign_in};
 
 /// Writes until it is killed: the process that the tests below start. Each line it prints was answered first.
 #[tokio::test(flavor = "multi_thread")]
@@ -94,7 +91,7 @@ fn sid_of(line: &str) -> Option<String> {
 /// Starts the child in a folder, lets it answer `lines` sign-ins, and kills it as it goes on writing.
 fn killed_after(dir: &Path, lines: usize) -> Vec<String> {
     let mut child: Child = Process::new(std::env::current_exe().unwrap())
-        .args(["--exact", "child", "--ignored", "--nocapture"])
+        .args(["--exact", "survival::child", "--ignored", "--nocapture"])
         .env("KEYRAFT_TEST_DIR", dir)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -124,7 +121,8 @@ async fn whoever_was_signed_in_is_signed_in_after_a_kill() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_that_takes_no_more_stops_the_node_and_loses_nothing_that_was_answered() {
     // No file of the child grows beyond so many blocks of 512 bytes: to a write that is as good as a full disk.
-    const LIMITED: &str = "trap '' XFSZ; ulimit -f 800; exec \"$0\" --exact child --ignored --nocapture";
+    const LIMITED: &str =
+        "trap '' XFSZ; ulimit -f 800; exec \"$0\" --exact survival::child --ignored --nocapture";
     let folder = Folder::new();
     let ran = Process::new("sh")
         .args(["-c", LIMITED])

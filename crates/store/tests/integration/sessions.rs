@@ -1,7 +1,5 @@
 //! What rows of sessions promise, on every database.
 
-mod support;
-
 use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_model::UnixMs;
@@ -9,6 +7,8 @@ use keyraft_store::{
     Db, Settings,
     sessions::{self, Batch, DeliveryRow, FenceRow, Flushed, Page, Reaped, SessionRow, Version},
 };
+
+use crate::support;
 
 const NOON: UnixMs = UnixMs(1_800_000_000_000);
 const HOUR: i64 = 3_600_000;

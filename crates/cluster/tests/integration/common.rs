@@ -1,8 +1,5 @@
 //! Actors and things that the tests of this room share.
 
-#![allow(dead_code, unreachable_pub, missing_docs, reason = "each test binary uses its own part")]
-#![allow(clippy::unwrap_used, clippy::panic, reason = "these are tests")]
-
 pub mod group;
 
 use std::{

@@ -1,22 +1,19 @@
 //! Three nodes over TLS: what one is told all know, and one may go.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "these are tests")]
-
-mod common;
-
 use std::time::{Duration, Instant};
 
-use common::{
-    CODE, alice,
-    group::{Nodes, persist, start_session, view},
-    redeem, sign_in, start,
-};
 use keyraft_cluster::{
     Error, Timing,
     command::{Command, OnceKey, OnceKind, Outcome, Redemption},
     session::Kind,
 };
 use keyraft_model::DurationMs;
+
+use crate::common::{
+    self, CODE, alice,
+    group::{Nodes, persist, start_session, view},
+    redeem, sign_in, start,
+};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_one_node_is_told_every_node_knows() {

@@ -1,7 +1,5 @@
 //! Who changes one thing leaves everything else as it stands by then, whatever he had read before.
 
-mod support;
-
 use keyraft_core::{
     Core, Error,
     authority::Authority,
@@ -9,7 +7,8 @@ use keyraft_core::{
 };
 use keyraft_model::{Rest, User, UserId};
 use serde_json::{Value, json};
-use support::{Folder, Place, fill, node, stop, store};
+
+use crate::support::{Folder, Place, fill, node, stop, store};
 
 const ROUNDS: usize = 12;
 

@@ -1,14 +1,13 @@
 //! There is no change without its event, and no event without its change.
 
-mod support;
-
 use keyraft_core::{
     audit::{self, Audit, Shape},
     events::AdminFilter,
 };
 use keyraft_model::AdminEvent;
 use serde_json::json;
-use support::{Folder, Place, fill, node, stop, store};
+
+use crate::support::{Folder, Place, fill, node, stop, store};
 
 /// An event of a group's creation.
 fn told() -> std::sync::Arc<Audit> {

@@ -1,7 +1,5 @@
 //! The database behind the maps: rows follow, come back, and are never the newer word by mistake.
 
-mod support;
-
 use std::{sync::Arc, time::Duration};
 
 use keyraft_cluster::{
@@ -14,7 +12,8 @@ use keyraft_cluster::{
 use keyraft_core::{Core, rows::Rows, sessions::Started};
 use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
 use keyraft_store::{clients, sessions};
-use support::{Folder, Place, fill, node, stop, store, within};
+
+use crate::support::{Folder, Place, fill, node, stop, store, within};
 
 const HOUR: i64 = 3_600_000;
 

@@ -1,7 +1,5 @@
 //! Entities on every node: a change is seen everywhere at once, and what was read serves while the database is away.
 
-mod support;
-
 use std::time::Duration;
 
 use keyraft_cluster::Cluster;
@@ -9,7 +7,8 @@ use keyraft_core::{Core, Error};
 use keyraft_crypto::password::{self, HashParameters};
 use keyraft_model::{Credential, User, UserId};
 use keyraft_store::{Db, changes, clients, realms, users};
-use support::{Folder, Place, cluster, fill, node, stop, store, within};
+
+use crate::support::{Folder, Place, cluster, fill, node, stop, store, within};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_one_node_changes_the_other_has_when_the_writer_is_answered() {

@@ -1,0 +1,12 @@
+//! Integration tests of `core`, with a real store and cluster. One binary, so that it is linked once.
+
+mod audit;
+mod entities;
+mod exports;
+mod jobs;
+#[path = "../../../../tests/fixtures/leaves.rs"]
+mod leaves;
+mod races;
+mod realms;
+mod rows;
+mod support;

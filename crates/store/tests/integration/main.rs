@@ -1,0 +1,13 @@
+//! Integration tests of the store, on every available database. One binary, so that it is linked once.
+
+#[path = "../../../../tests/harness/fault_proxy.rs"]
+#[expect(unreachable_pub, reason = "the end-to-end harness exports this module")]
+mod fault_proxy;
+mod faults;
+mod invitations;
+mod plans;
+mod rows;
+mod server;
+mod sessions;
+mod statements;
+mod support;
