@@ -202,20 +202,22 @@ impl Core {
     where
         F: Fn(Tx) -> R + Send + Sync,
         R: Future<Output = Result<T, E>> + Send,
-        T: Send,
-        E: From<StoreError> + Send,
+        T: Send + 'static,
+        E: From<StoreError> + Send + 'static,
     {
-        let Some(audit) = current(Arc::clone) else { return Box::pin(self.store.write(body)).await };
+        let audit = current(Arc::clone);
         let with_event = |tx: Tx| {
-            let (work, audit) = (body(tx.clone()), Arc::clone(&audit));
+            let (work, audit) = (body(tx.clone()), audit.as_deref());
             async move {
                 let value = work.await?;
-                audit.write(&tx).await?;
+                if let Some(audit) = audit {
+                    audit.write(&tx).await?;
+                }
                 Ok(value)
             }
         };
-        let done = Box::pin(self.store.write(with_event)).await;
-        if done.is_ok() {
+        let done = self.store.write(with_event).await;
+        if let (Ok(_), Some(audit)) = (&done, &audit) {
             audit.written();
         }
         done

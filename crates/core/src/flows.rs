@@ -68,7 +68,7 @@ impl Core {
     ///
     /// # Errors
     /// What `change` refuses; [`FlowError::Taken`]; [`FlowError::Core`].
-    pub async fn change_flows<T: Send>(
+    pub async fn change_flows<T: Send + 'static>(
         &self,
         realm: &RealmView,
         change: impl Fn(&mut Flows) -> Result<T, FlowError> + Send + Sync,

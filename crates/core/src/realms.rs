@@ -135,7 +135,7 @@ impl Core {
     }
 
     /// Reads, changes and writes a realm's settings in one transaction.
-    pub(crate) async fn change_realm<T: Send>(
+    pub(crate) async fn change_realm<T: Send + 'static>(
         &self,
         view: &RealmView,
         change: impl Fn(&mut Realm) -> Result<T, Error> + Send + Sync,

@@ -19,6 +19,7 @@ use crate::{
     Change, Error, Sealer, Source, Sql,
     breaker::Breaker,
     clock,
+    erased::BoxFuture,
     error::Failure,
     lender::Lender,
     source::{self, Arg, Row},
@@ -219,9 +220,11 @@ impl Db {
     }
 
     /// Runs one writing statement outside any transaction.
-    pub(crate) async fn exec_alone(&self, sql: Sql, args: Vec<Arg>) -> Result<u64, Error> {
-        source::check(&args)?;
-        repeated(sql, || self.exec_once(sql, args.clone())).await
+    pub(crate) fn exec_alone(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<u64, Error>> {
+        Box::pin(async move {
+            source::check(&args)?;
+            repeated(sql, || self.exec_once(sql, args.clone())).await
+        })
     }
 
     async fn exec_once(&self, sql: Sql, args: Vec<Arg>) -> Result<u64, sqlx::Error> {
@@ -244,9 +247,11 @@ impl Db {
     }
 
     /// Runs one writing statement outside any transaction and returns its rows.
-    pub(crate) async fn rows_alone(&self, sql: Sql, args: Vec<Arg>) -> Result<Vec<Row>, Error> {
-        source::check(&args)?;
-        repeated(sql, || self.rows_once(sql, args.clone())).await
+    pub(crate) fn rows_alone(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
+        Box::pin(async move {
+            source::check(&args)?;
+            repeated(sql, || self.rows_once(sql, args.clone())).await
+        })
     }
 
     async fn rows_once(&self, sql: Sql, args: Vec<Arg>) -> Result<Vec<Row>, sqlx::Error> {
@@ -278,27 +283,29 @@ where
 impl Source for Db {
     /// Reads are repeated once on another connection when theirs is gone, and as often as a transaction where the
     /// database gives them up.
-    async fn rows(&self, sql: Sql, args: Vec<Arg>) -> Result<Vec<Row>, Error> {
-        source::check(&args)?;
-        self.admit(sql.name)?;
-        let mut runs = 0;
-        loop {
-            runs += 1;
-            let result = match &self.0.pools {
-                Pools::Pg(lender) => match lender.lend().await {
-                    Ok(mut loan) => loan.rows(sql, args.clone()).await,
-                    Err(error) => Err(error),
-                },
-                Pools::Lite { readers, .. } => source::lite_rows(readers, sql, args.clone()).await,
-            };
-            let failure = result.as_ref().err().map(Failure::of);
-            self.note(failure);
-            match failure {
-                Some(Failure::Again) if runs < MAX_RUNS => tokio::time::sleep(pause(runs)).await,
-                Some(failure) if runs < 2 && failure.may_retry() => {}
-                _ => return result.map_err(|error| Error::from_driver(sql.name, error)),
+    fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
+        Box::pin(async move {
+            source::check(&args)?;
+            self.admit(sql.name)?;
+            let mut runs = 0;
+            loop {
+                runs += 1;
+                let result = match &self.0.pools {
+                    Pools::Pg(lender) => match lender.lend().await {
+                        Ok(mut loan) => loan.rows(sql, args.clone()).await,
+                        Err(error) => Err(error),
+                    },
+                    Pools::Lite { readers, .. } => source::lite_rows(readers, sql, args.clone()).await,
+                };
+                let failure = result.as_ref().err().map(Failure::of);
+                self.note(failure);
+                match failure {
+                    Some(Failure::Again) if runs < MAX_RUNS => tokio::time::sleep(pause(runs)).await,
+                    Some(failure) if runs < 2 && failure.may_retry() => {}
+                    _ => return result.map_err(|error| Error::from_driver(sql.name, error)),
+                }
             }
-        }
+        })
     }
 
     fn sealer(&self) -> &dyn Sealer {

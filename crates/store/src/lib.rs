@@ -12,6 +12,7 @@ mod bulk;
 mod clock;
 mod db;
 mod doc;
+mod erased;
 mod error;
 mod estimates;
 mod lender;

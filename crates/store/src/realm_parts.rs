@@ -1,5 +1,6 @@
 //! All that is a realm's own but clients and users, in one go: what its cached view is made of.
 
+use crate::erased::BoxFuture;
 use keyraft_model::{
     AuthenticatorConfig, ClientScope, Component, Flow, Group, Organization, Realm, RealmId, RequiredAction,
     Role, ScopeId,
@@ -68,22 +69,24 @@ pub async fn load_by_name(db: &Db, name: &str) -> Result<Option<RealmParts>, Err
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn of(tx: &Tx, realm: Versioned<Realm>) -> Result<RealmParts, Error> {
-    let id = realm.value.id.clone();
-    let (default_scopes, optional_scopes) = client_scopes::of_realm(tx, &id).await?;
-    Ok(RealmParts {
-        flows: values(flows::list(tx, &id).await?),
-        configs: values(flows::list_configs(tx, &id).await?),
-        required_actions: values(required_actions::list(tx, &id).await?),
-        components: values(components::list(tx, &id).await?),
-        client_scopes: values(client_scopes::list(tx, &id).await?),
-        default_scopes,
-        optional_scopes,
-        roles: values(roles::list(tx, &id).await?),
-        groups: values(groups::list(tx, &id).await?),
-        organizations: values(organizations::list(tx, &id).await?),
-        realm: realm.value,
-        ver: realm.ver,
+pub fn of(tx: &Tx, realm: Versioned<Realm>) -> BoxFuture<'_, Result<RealmParts, Error>> {
+    Box::pin(async move {
+        let id = realm.value.id.clone();
+        let (default_scopes, optional_scopes) = client_scopes::of_realm(tx, &id).await?;
+        Ok(RealmParts {
+            flows: values(flows::list(tx, &id).await?),
+            configs: values(flows::list_configs(tx, &id).await?),
+            required_actions: values(required_actions::list(tx, &id).await?),
+            components: values(components::list(tx, &id).await?),
+            client_scopes: values(client_scopes::list(tx, &id).await?),
+            default_scopes,
+            optional_scopes,
+            roles: values(roles::list(tx, &id).await?),
+            groups: values(groups::list(tx, &id).await?),
+            organizations: values(organizations::list(tx, &id).await?),
+            realm: realm.value,
+            ver: realm.ver,
+        })
     })
 }
 

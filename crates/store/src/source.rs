@@ -6,7 +6,7 @@ use sqlx::{
     sqlite::{Sqlite, SqliteRow},
 };
 
-use crate::{Error, Sealer, Sql};
+use crate::{Error, Sealer, Sql, erased::BoxFuture};
 
 /// A statement's argument.
 #[derive(Clone, Debug)]
@@ -105,7 +105,7 @@ pub trait Source: Send + Sync + sealed::Sealed {
     /// # Errors
     /// As the database says.
     #[doc(hidden)]
-    fn rows(&self, sql: Sql, args: Vec<Arg>) -> impl Future<Output = Result<Vec<Row>, Error>> + Send;
+    fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>>;
 
     /// What seals and opens secrets.
     #[doc(hidden)]

@@ -15,6 +15,7 @@ use tokio::sync::Mutex;
 use crate::{
     Change, Db, Error, Flavor, Sealer, Source, Sql, changes, clock,
     db::Pools,
+    erased::{Body, BoxFuture, Failed, Outcome, Value, erase, restore},
     error::Failure,
     lender::Loan,
     notes::{Kind, Notes},
@@ -62,18 +63,25 @@ struct Shared {
 #[derive(Clone)]
 pub struct Tx(Arc<Shared>);
 
-enum End<T, E> {
-    Done(Result<T, E>),
-    Again(E),
+enum End {
+    Done(Outcome),
+    Again(Failed),
     /// No answer to COMMIT came.
-    InDoubt(Doubt<T>),
+    InDoubt(Doubt),
 }
 
 /// A transaction that may have been committed.
-struct Doubt<T> {
+struct Doubt {
     since_ms: i64,
-    value: T,
+    value: Value,
     changes: Vec<Change>,
+}
+
+impl Doubt {
+    /// The id of its first change.
+    fn mark(&self) -> Option<String> {
+        self.changes.first().map(|change| change.id.clone())
+    }
 }
 
 impl Db {
@@ -86,11 +94,12 @@ impl Db {
     /// What `body` returned; [`Error::Unavailable`], [`Error::OutcomeUnknown`].
     pub async fn write<T, E, F, R>(&self, body: F) -> Result<T, E>
     where
-        F: Fn(Tx) -> R,
+        F: Fn(Tx) -> R + Sync,
         R: Future<Output = Result<T, E>> + Send,
-        E: From<Error>,
+        T: Send + 'static,
+        E: From<Error> + Send + 'static,
     {
-        self.write_within(MAX_TIME, Isolation::Serializable, body).await
+        restore(self.write_boxed(MAX_TIME, Isolation::Serializable, &|tx| erase(body(tx))).await)
     }
 
     /// As [`Db::write`] for work that takes longer than anybody waits for an answer, such as an import: it is run again
@@ -101,26 +110,31 @@ impl Db {
     /// As [`Db::write`].
     pub async fn write_long<T, E, F, R>(&self, isolation: Isolation, body: F) -> Result<T, E>
     where
-        F: Fn(Tx) -> R,
+        F: Fn(Tx) -> R + Sync,
         R: Future<Output = Result<T, E>> + Send,
-        E: From<Error>,
+        T: Send + 'static,
+        E: From<Error> + Send + 'static,
     {
-        self.write_within(Duration::MAX, isolation, body).await
+        restore(self.write_boxed(Duration::MAX, isolation, &|tx| erase(body(tx))).await)
     }
 
-    async fn write_within<T, E, F, R>(&self, time: Duration, isolation: Isolation, body: F) -> Result<T, E>
-    where
-        F: Fn(Tx) -> R,
-        R: Future<Output = Result<T, E>> + Send,
-        E: From<Error>,
-    {
+    fn write_boxed<'a>(
+        &'a self,
+        time: Duration,
+        isolation: Isolation,
+        body: &'a Body<'_>,
+    ) -> BoxFuture<'a, Outcome> {
+        Box::pin(self.write_within(time, isolation, body))
+    }
+
+    async fn write_within(&self, time: Duration, isolation: Isolation, body: &Body<'_>) -> Outcome {
         let started = Instant::now();
         let mut doubt = None;
         let mut run = 0;
         loop {
             run += 1;
             let end = match self.admit(BEGIN_PG.name) {
-                Ok(()) => self.run_once(&body, isolation, doubt.as_ref()).await,
+                Ok(()) => self.run_once(body, isolation, doubt.as_ref().and_then(Doubt::mark)).await,
                 Err(error) => End::Done(Err(error.into())),
             };
             let error = match (end, doubt.take()) {
@@ -157,10 +171,19 @@ impl Db {
     /// What `body` returned; [`Error::Unavailable`].
     pub async fn read<T, E, F, R>(&self, body: F) -> Result<T, E>
     where
-        F: Fn(Tx) -> R,
+        F: Fn(Tx) -> R + Sync,
         R: Future<Output = Result<T, E>> + Send,
-        E: From<Error>,
+        T: Send + 'static,
+        E: From<Error> + Send + 'static,
     {
+        restore(self.read_boxed(&|tx| erase(body(tx))).await)
+    }
+
+    fn read_boxed<'a>(&'a self, body: &'a Body<'_>) -> BoxFuture<'a, Outcome> {
+        Box::pin(self.read_snapshot(body))
+    }
+
+    async fn read_snapshot(&self, body: &Body<'_>) -> Outcome {
         let mut run = 0;
         loop {
             run += 1;
@@ -181,18 +204,8 @@ impl Db {
         }
     }
 
-    /// A run after one in doubt marks its first change with that one's id, so that at most one of them commits.
-    async fn run_once<T, E, F, R>(
-        &self,
-        body: &F,
-        isolation: Isolation,
-        earlier: Option<&Doubt<T>>,
-    ) -> End<T, E>
-    where
-        F: Fn(Tx) -> R,
-        R: Future<Output = Result<T, E>> + Send,
-        E: From<Error>,
-    {
+    /// A run after one in doubt marks its first change with that one's `mark`, so that at most one of them commits.
+    async fn run_once(&self, body: &Body<'_>, isolation: Isolation, mark: Option<String>) -> End {
         let tx = match self.begin(Some(isolation)).await {
             Ok(tx) => tx,
             Err((failure, error)) if failure.may_retry() => return End::Again(error.into()),
@@ -208,7 +221,6 @@ impl Db {
             Ok(_) => return tx.gave_up(unavailable(COMMIT).into()).await,
             Err(error) => return tx.gave_up(error).await,
         };
-        let mark = earlier.and_then(|earlier| earlier.changes.first()).map(|change| change.id.clone());
         let changes = match tx.write_changes(mark).await {
             Ok(changes) => changes,
             Err(error) => return tx.gave_up(error.into()).await,
@@ -232,7 +244,7 @@ impl Db {
     ///
     /// # Errors
     /// [`Error::OutcomeUnknown`] when nothing can be found out.
-    async fn look_up<T>(&self, doubt: Doubt<T>) -> Result<Result<T, Doubt<T>>, Error> {
+    async fn look_up(&self, doubt: Doubt) -> Result<Result<Value, Doubt>, Error> {
         let Some(change) = doubt.changes.first() else { return Err(Error::OutcomeUnknown) };
         let asked = Instant::now();
         for run in 1.. {
@@ -287,14 +299,16 @@ impl Tx {
     }
 
     /// Runs a statement and returns how many rows it changed.
-    pub(crate) async fn exec(&self, sql: Sql, args: Vec<Arg>) -> Result<u64, Error> {
-        source::check(&args)?;
-        let mut conn = self.0.conn.lock().await;
-        let result = match conn.as_mut().ok_or_else(|| unavailable(sql.name))? {
-            Conn::Pg(loan) => loan.exec(sql, args).await,
-            Conn::Lite(tx) => source::lite_exec(&mut **tx, sql, args).await,
-        };
-        result.map_err(|error| self.failed(sql, error))
+    pub(crate) fn exec(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<u64, Error>> {
+        Box::pin(async move {
+            source::check(&args)?;
+            let mut conn = self.0.conn.lock().await;
+            let result = match conn.as_mut().ok_or_else(|| unavailable(sql.name))? {
+                Conn::Pg(loan) => loan.exec(sql, args).await,
+                Conn::Lite(tx) => source::lite_exec(&mut **tx, sql, args).await,
+            };
+            result.map_err(|error| self.failed(sql, error))
+        })
     }
 
     /// Notes that an entity changed. `ver` is its new version where the statement told it; otherwise its row is
@@ -349,7 +363,7 @@ impl Tx {
         result.map_err(|error| (Failure::of(&error), Error::from_driver(COMMIT, error)))
     }
 
-    async fn gave_up<T, E>(&self, error: E) -> End<T, E> {
+    async fn gave_up(&self, error: Failed) -> End {
         self.roll_back().await;
         if self.failure().is_some_and(Failure::may_retry) { End::Again(error) } else { End::Done(Err(error)) }
     }
@@ -370,14 +384,16 @@ impl Tx {
 }
 
 impl Source for Tx {
-    async fn rows(&self, sql: Sql, args: Vec<Arg>) -> Result<Vec<Row>, Error> {
-        source::check(&args)?;
-        let mut conn = self.0.conn.lock().await;
-        let result = match conn.as_mut().ok_or_else(|| unavailable(sql.name))? {
-            Conn::Pg(loan) => loan.rows(sql, args).await,
-            Conn::Lite(tx) => source::lite_rows(&mut **tx, sql, args).await,
-        };
-        result.map_err(|error| self.failed(sql, error))
+    fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
+        Box::pin(async move {
+            source::check(&args)?;
+            let mut conn = self.0.conn.lock().await;
+            let result = match conn.as_mut().ok_or_else(|| unavailable(sql.name))? {
+                Conn::Pg(loan) => loan.rows(sql, args).await,
+                Conn::Lite(tx) => source::lite_rows(&mut **tx, sql, args).await,
+            };
+            result.map_err(|error| self.failed(sql, error))
+        })
     }
 
     fn sealer(&self) -> &dyn Sealer {

@@ -16,7 +16,7 @@ fn path_id(cx: &Context) -> FlowId {
     FlowId::from(cx.parameter("executionId"))
 }
 
-async fn change<T: Send>(
+async fn change<T: Send + 'static>(
     cx: &Context,
     sentences: Sentences,
     change: impl Fn(&mut Flows) -> Result<T, FlowError> + Send + Sync,
