@@ -2,6 +2,7 @@
 
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
+use futures::future::BoxFuture;
 use postcard::ser_flavors::Size;
 use tokio::runtime::Handle;
 
@@ -134,21 +135,25 @@ impl Cluster {
     /// [`Error::Storage`] when the folder cannot be used (another process has it, say), [`Error::Damaged`] when
     /// what is in it fails its checksums, [`Error::Away`] when nothing is in it and the database does not say whether
     /// it has sessions.
-    pub async fn open(settings: Settings) -> Result<Self, Error> {
-        let (backing, is_alone) = (settings.backing.clone(), matches!(settings.group, Group::Alone));
-        let (engine, shared) = match settings.runtime.clone() {
-            Some(runtime) => runtime.spawn(Engine::open(settings)).await.map_err(|_| Error::Stopped)??,
-            None => Engine::open(settings).await?,
-        };
-        let persist = match backing {
-            Some(backing) => {
-                engine.serve_rows(Arc::clone(&backing));
-                let started = Persist::start(engine.proposer(), &shared, &backing, is_alone).await;
-                Some(Arc::new(started?))
-            }
-            None => None,
-        };
-        Ok(Self { shared, engine: Arc::new(engine), persist })
+    pub fn open(settings: Settings) -> BoxFuture<'static, Result<Self, Error>> {
+        Box::pin(async move {
+            let (backing, is_alone) = (settings.backing.clone(), matches!(settings.group, Group::Alone));
+            let (engine, shared) = match settings.runtime.clone() {
+                Some(runtime) => {
+                    runtime.spawn(Engine::open(settings)).await.map_err(|_| Error::Stopped)??
+                }
+                None => Engine::open(settings).await?,
+            };
+            let persist = match backing {
+                Some(backing) => {
+                    engine.serve_rows(Arc::clone(&backing));
+                    let started = Persist::start(engine.proposer(), &shared, &backing, is_alone).await;
+                    Some(Arc::new(started?))
+                }
+                None => None,
+            };
+            Ok(Self { shared, engine: Arc::new(engine), persist })
+        })
     }
 
     /// Proposes a command; answers when it has been applied, and so is on disk on a majority of the voters.
@@ -165,7 +170,7 @@ impl Cluster {
         for _ in 0..LOADS {
             match self.engine.write(command.clone()).await? {
                 Outcome::NotLoaded { key: RowKey::Session { sid, kind } } => {
-                    Box::pin(persist.loader.load(&[(sid, kind)], None)).await?;
+                    persist.loader.load(&[(sid, kind)], None).await?;
                 }
                 outcome => return Ok(outcome),
             }
@@ -220,8 +225,8 @@ impl Cluster {
     }
 
     /// Hands the leadership over, if this node has it, and waits until another leads, at most 2 s.
-    pub async fn step_down(&self) {
-        self.engine.step_down().await;
+    pub fn step_down(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.engine.step_down())
     }
 
     /// How the cluster is.
@@ -243,11 +248,13 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Storage`] when the last sync failed.
-    pub async fn shutdown(&self) -> Result<(), Error> {
-        if let Some(persist) = &self.persist {
-            persist.stop();
-        }
-        self.engine.shutdown().await
+    pub fn shutdown(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            if let Some(persist) = &self.persist {
+                persist.stop();
+            }
+            self.engine.shutdown().await
+        })
     }
 }
 

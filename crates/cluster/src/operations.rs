@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, OnceLock, Weak};
 
+use futures::future::BoxFuture;
+
 use crate::{Cluster, Error, Status, members::Members};
 
 /// Something that an operator wants.
@@ -40,8 +42,8 @@ impl Operators {
     ///
     /// # Errors
     /// [`Error::Stopped`] before the node has begun to open, and after it was closed.
-    pub async fn status(&self) -> Result<Status, Error> {
-        Ok(self.members()?.overall().await)
+    pub fn status(&self) -> BoxFuture<'_, Result<Status, Error>> {
+        Box::pin(async move { Ok(self.members()?.overall().await) })
     }
 
     /// Why this node is not ready; `None`: it is. From memory, and of this node alone.
@@ -56,19 +58,21 @@ impl Operators {
     ///
     /// # Errors
     /// [`Error::Refused`] with the reason, for people; [`Error::NoQuorum`] where nobody can decide.
-    pub async fn operate(&self, operation: Operation) -> Result<(), Error> {
-        let members = self.members()?;
-        match operation {
-            Operation::Join(address) => {
-                members.propose_address(address);
-                Ok(())
+    pub fn operate(&self, operation: Operation) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let members = self.members()?;
+            match operation {
+                Operation::Join(address) => {
+                    members.propose_address(address);
+                    Ok(())
+                }
+                Operation::Leave => members.leave().await,
+                Operation::Remove(name) => members.remove_member(name).await,
+                Operation::Transfer(name) => members.transfer_leadership(name).await,
+                Operation::Reform => members.reform(),
+                Operation::Snapshot => members.snapshot().await,
             }
-            Operation::Leave => members.leave().await,
-            Operation::Remove(name) => members.remove_member(name).await,
-            Operation::Transfer(name) => members.transfer_leadership(name).await,
-            Operation::Reform => members.reform(),
-            Operation::Snapshot => members.snapshot().await,
-        }
+        })
     }
 }
 

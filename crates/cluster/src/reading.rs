@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, ops::ControlFlow, sync::Arc, time::Duration};
 
+use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UserId};
 
 use crate::{
@@ -47,8 +48,7 @@ impl Cluster {
                 Found::Absent if !may_prove => return Ok((view, None)),
                 Found::Absent | Found::NotLoaded => has_asked = true,
             }
-            // Boxed like all that is done on a miss alone: most callers hold this future for nothing.
-            Box::pin(self.loader()?.load(&[(sid.to_owned(), kind)], used)).await?;
+            self.loader()?.load(&[(sid.to_owned(), kind)], used).await?;
         }
         Err(Error::unsettled())
     }
@@ -182,8 +182,8 @@ impl Cluster {
     }
 
     /// The copies that other members hold under these bytes, as they are kept.
-    pub async fn ask_copies(&self, key: Vec<u8>) -> Vec<Vec<u8>> {
-        self.engine().ask_copies(key).await
+    pub fn ask_copies(&self, key: Vec<u8>) -> BoxFuture<'_, Vec<Vec<u8>>> {
+        Box::pin(self.engine().ask_copies(key))
     }
 
     /// Serves this node's copies to the other members, who ask for them while the database is away.
@@ -193,7 +193,7 @@ impl Cluster {
 
     /// Waits until every member has applied what was answered before this call. Members that stay silent for `silent`
     /// are not waited for: by then they serve nothing.
-    pub async fn applied_everywhere(&self, silent: Duration) {
-        self.engine().applied_everywhere(silent).await;
+    pub fn applied_everywhere(&self, silent: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(self.engine().applied_everywhere(silent))
     }
 }

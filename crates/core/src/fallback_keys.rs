@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use keyraft_crypto::{
     jose::{self, HeaderFields},
     keys::{Algorithm, Curve, KeyMaterial, RsaBits, SigningKey},
@@ -43,33 +44,35 @@ impl Core {
             return Ok(Arc::clone(realm));
         }
         // Boxed: every token comes by here, and next to none needs it.
-        Box::pin(self.made_signing_key(realm, algorithm)).await
+        self.made_signing_key(realm, algorithm).await
     }
 
-    async fn made_signing_key(
-        &self,
-        realm: &RealmView,
+    fn made_signing_key<'a>(
+        &'a self,
+        realm: &'a RealmView,
         algorithm: Algorithm,
-    ) -> Result<Arc<RealmView>, Error> {
-        let _making = MAKING.lock().await;
-        let realm = self.realm(&realm.realm.realm).await?.ok_or(Error::NotFound("realm"))?;
-        if realm.keys.active(algorithm).is_some() {
-            return Ok(realm);
-        }
-        let name = realm.realm.realm.clone();
-        let now_secs = self.sessions.view().await?.now().secs().unsigned_abs();
-        let made = spawn_blocking(move || generate(algorithm, &name, now_secs)).await;
-        let made = made.map_err(|error| Error::Internal(format!("a key was not made: {error}")))?;
-        let component = component(&realm.realm.id, algorithm, &made.map_err(failed)?)?;
-        let id = &realm.realm.id;
-        self.store
-            .write(|tx| {
-                let (id, component) = (id.clone(), component.clone());
-                async move { components::insert(&tx, &id, &component).await }
-            })
-            .await
-            .map_err(|error: keyraft_store::Error| Error::from(error))?;
-        self.realm(&realm.realm.realm).await?.ok_or(Error::NotFound("realm"))
+    ) -> BoxFuture<'a, Result<Arc<RealmView>, Error>> {
+        Box::pin(async move {
+            let _making = MAKING.lock().await;
+            let realm = self.realm(&realm.realm.realm).await?.ok_or(Error::NotFound("realm"))?;
+            if realm.keys.active(algorithm).is_some() {
+                return Ok(realm);
+            }
+            let name = realm.realm.realm.clone();
+            let now_secs = self.sessions.view().await?.now().secs().unsigned_abs();
+            let made = spawn_blocking(move || generate(algorithm, &name, now_secs)).await;
+            let made = made.map_err(|error| Error::Internal(format!("a key was not made: {error}")))?;
+            let component = component(&realm.realm.id, algorithm, &made.map_err(failed)?)?;
+            let id = &realm.realm.id;
+            self.store
+                .write(|tx| {
+                    let (id, component) = (id.clone(), component.clone());
+                    async move { components::insert(&tx, &id, &component).await }
+                })
+                .await
+                .map_err(|error: keyraft_store::Error| Error::from(error))?;
+            self.realm(&realm.realm.realm).await?.ok_or(Error::NotFound("realm"))
+        })
     }
 
     /// Signs what this realm alone reads again (cookies, links, registration tokens), with its HMAC key.

@@ -9,6 +9,7 @@ mod smtp;
 
 use std::{fmt, sync::Arc, time::Duration};
 
+use futures::future::BoxFuture;
 use keyraft_model::{Attributes, RealmId};
 use lettre::{
     Address, AsyncTransport as _,
@@ -98,19 +99,26 @@ impl Mailer {
     ///
     /// # Errors
     /// [`MailError`]; the reason of a [`MailError::Transport`] is in the log.
-    pub async fn send(&self, realm: &RealmId, smtp: &Smtp, message: &Message) -> Result<(), MailError> {
-        let (envelope, formatted) = compose(smtp, message)?;
-        let transport = smtp.transport()?;
-        let _permit = self.permits.take(realm).ok_or(MailError::Busy)?;
-        let sent = tokio::time::timeout(DEADLINE, transport.send_raw(&envelope, &formatted)).await;
-        let error = match sent {
-            Ok(Ok(_)) => return Ok(()),
-            Ok(Err(error)) => Some(error),
-            Err(_) => None,
-        };
-        let reason = error.as_ref().map_or_else(|| "no answer in time".to_owned(), chain);
-        tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "a message was not sent");
-        Err(MailError::Transport(error))
+    pub fn send<'a>(
+        &'a self,
+        realm: &'a RealmId,
+        smtp: &'a Smtp,
+        message: &'a Message,
+    ) -> BoxFuture<'a, Result<(), MailError>> {
+        Box::pin(async move {
+            let (envelope, formatted) = compose(smtp, message)?;
+            let transport = smtp.transport()?;
+            let _permit = self.permits.take(realm).ok_or(MailError::Busy)?;
+            let sent = tokio::time::timeout(DEADLINE, transport.send_raw(&envelope, &formatted)).await;
+            let error = match sent {
+                Ok(Ok(_)) => return Ok(()),
+                Ok(Err(error)) => Some(error),
+                Err(_) => None,
+            };
+            let reason = error.as_ref().map_or_else(|| "no answer in time".to_owned(), chain);
+            tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "a message was not sent");
+            Err(MailError::Transport(error))
+        })
     }
 }
 

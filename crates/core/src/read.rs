@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use keyraft_model::{Client, ClientUuid, Consent, Credential, RealmId, ScopeId, UnixMs, User, UserId, text};
 use keyraft_store::{
     RolesOf, Versioned, clients, consents, credentials, realm_parts, realms, role_lists, users,
@@ -31,14 +32,21 @@ impl Core {
         if is_nobodys(name) {
             return Ok(None);
         }
-        let reading = self.caches.reading();
-        match ask(realm_parts::load_by_name(&self.store, name)).await {
-            Ok(parts) => Ok(parts.map(|parts| self.keep_realm(reading, parts))),
-            Err(error) if is_away(&error) => {
-                Box::pin(self.copied_realm(name)).await.map(Some).ok_or_else(|| unknown(error))
+        self.load_realm(name).await
+    }
+
+    /// Reads a realm that is not cached.
+    fn load_realm<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<Arc<RealmView>>, Error>> {
+        Box::pin(async move {
+            let reading = self.caches.reading();
+            match ask(realm_parts::load_by_name(&self.store, name)).await {
+                Ok(parts) => Ok(parts.map(|parts| self.keep_realm(reading, parts))),
+                Err(error) if is_away(&error) => {
+                    self.copied_realm(name).await.map(Some).ok_or_else(|| unknown(error))
+                }
+                Err(error) => Err(error.into()),
             }
-            Err(error) => Err(error.into()),
-        }
+        })
     }
 
     /// The realm of that row.
@@ -49,17 +57,27 @@ impl Core {
         if let Some(view) = self.caches.realm_by_id(id) {
             return Ok(Some(view));
         }
-        let name = match ask(realms::find(&self.store, id)).await {
-            Ok(found) => found.map(|found| found.value.realm),
-            Err(error) if is_away(&error) => {
-                Some(Box::pin(self.copied_realm_name(id)).await.ok_or_else(|| unknown(error))?)
+        self.load_realm_by_id(id).await
+    }
+
+    /// Reads a realm that is not cached, by its id.
+    fn load_realm_by_id<'a>(
+        &'a self,
+        id: &'a RealmId,
+    ) -> BoxFuture<'a, Result<Option<Arc<RealmView>>, Error>> {
+        Box::pin(async move {
+            let name = match ask(realms::find(&self.store, id)).await {
+                Ok(found) => found.map(|found| found.value.realm),
+                Err(error) if is_away(&error) => {
+                    Some(self.copied_realm_name(id).await.ok_or_else(|| unknown(error))?)
+                }
+                Err(error) => return Err(error.into()),
+            };
+            match name {
+                Some(name) => Ok(self.realm(&name).await?.filter(|view| view.realm.id == *id)),
+                None => Ok(None),
             }
-            Err(error) => return Err(error.into()),
-        };
-        match name {
-            Some(name) => Ok(self.realm(&name).await?.filter(|view| view.realm.id == *id)),
-            None => Ok(None),
-        }
+        })
     }
 
     /// The client of that `client_id`, disabled ones included.
@@ -74,21 +92,32 @@ impl Core {
         if is_nobodys(client_id) {
             return Ok(None);
         }
-        let reading = self.caches.reading();
-        let found = ask(async {
-            let Some(found) = clients::find_by_client_id(&self.store, id, client_id).await? else {
-                return Ok(None);
-            };
-            self.client_of(id, found).await.map(Some)
-        });
-        match found.await {
-            Ok(view) => Ok(view.map(|view| self.keep_client(reading, id, view))),
-            Err(error) if is_away(&error) => {
-                let copy = Box::pin(self.copied_client(id, Key::Client(id.as_str(), client_id))).await;
-                copy.map(Some).ok_or_else(|| unknown(error))
+        self.load_client(id, client_id).await
+    }
+
+    /// Reads a client that is not cached.
+    fn load_client<'a>(
+        &'a self,
+        id: &'a RealmId,
+        client_id: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Arc<ClientView>>, Error>> {
+        Box::pin(async move {
+            let reading = self.caches.reading();
+            let found = ask(async {
+                let Some(found) = clients::find_by_client_id(&self.store, id, client_id).await? else {
+                    return Ok(None);
+                };
+                self.client_of(id, found).await.map(Some)
+            });
+            match found.await {
+                Ok(view) => Ok(view.map(|view| self.keep_client(reading, id, view))),
+                Err(error) if is_away(&error) => {
+                    let copy = self.copied_client(id, Key::Client(id.as_str(), client_id)).await;
+                    copy.map(Some).ok_or_else(|| unknown(error))
+                }
+                Err(error) => Err(error.into()),
             }
-            Err(error) => Err(error.into()),
-        }
+        })
     }
 
     async fn client_of(
@@ -116,19 +145,30 @@ impl Core {
         if is_nobodys(id.as_str()) {
             return Ok(None);
         }
-        let reading = self.caches.reading();
-        let found = ask(async {
-            let Some(found) = clients::find(&self.store, of, id).await? else { return Ok(None) };
-            self.client_of(of, found).await.map(Some)
-        });
-        match found.await {
-            Ok(view) => Ok(view.map(|view| self.keep_client(reading, of, view))),
-            Err(error) if is_away(&error) => {
-                let copy = Box::pin(self.copied_client(of, Key::ClientId(of.as_str(), id.as_str()))).await;
-                copy.map(Some).ok_or_else(|| unknown(error))
+        self.load_client_by_id(of, id).await
+    }
+
+    /// Reads a client that is not cached, by its id.
+    fn load_client_by_id<'a>(
+        &'a self,
+        of: &'a RealmId,
+        id: &'a ClientUuid,
+    ) -> BoxFuture<'a, Result<Option<Arc<ClientView>>, Error>> {
+        Box::pin(async move {
+            let reading = self.caches.reading();
+            let found = ask(async {
+                let Some(found) = clients::find(&self.store, of, id).await? else { return Ok(None) };
+                self.client_of(of, found).await.map(Some)
+            });
+            match found.await {
+                Ok(view) => Ok(view.map(|view| self.keep_client(reading, of, view))),
+                Err(error) if is_away(&error) => {
+                    let copy = self.copied_client(of, Key::ClientId(of.as_str(), id.as_str())).await;
+                    copy.map(Some).ok_or_else(|| unknown(error))
+                }
+                Err(error) => Err(error.into()),
             }
-            Err(error) => Err(error.into()),
-        }
+        })
     }
 
     /// The user of that row, with roles and groups.
@@ -146,14 +186,25 @@ impl Core {
         if is_nobodys(id.as_str()) {
             return Ok(None);
         }
-        let reading = self.caches.reading();
-        match ask(users::load(&self.store, of, id)).await {
-            Ok(found) => Ok(found.map(|found| self.keep_user(reading, of, found.value, found.ver))),
-            Err(error) if is_away(&error) => {
-                Box::pin(self.copied_user(of, id)).await.map(Some).ok_or_else(|| unknown(error))
+        self.load_user(of, id).await
+    }
+
+    /// Reads a user who is not cached.
+    fn load_user<'a>(
+        &'a self,
+        of: &'a RealmId,
+        id: &'a UserId,
+    ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
+        Box::pin(async move {
+            let reading = self.caches.reading();
+            match ask(users::load(&self.store, of, id)).await {
+                Ok(found) => Ok(found.map(|found| self.keep_user(reading, of, found.value, found.ver))),
+                Err(error) if is_away(&error) => {
+                    self.copied_user(of, id).await.map(Some).ok_or_else(|| unknown(error))
+                }
+                Err(error) => Err(error.into()),
             }
-            Err(error) => Err(error.into()),
-        }
+        })
     }
 
     /// The user whom a person means who types `name`: by user name, or by e-mail address where the realm
@@ -168,22 +219,28 @@ impl Core {
         Ok(named.filter(|named| named.user.service_account_client.is_none()))
     }
 
-    async fn named_user(&self, realm: &RealmView, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
-        let (of, name) = (&realm.realm.id, text::lower(name.trim()));
-        if is_nobodys(&name) {
-            return Ok(None);
-        }
-        match ask(self.id_of(realm, &name)).await {
-            Ok(Some(id)) => {
-                self.caches.people.keep_name(of, Name::Typed(name), &id);
-                self.user(realm, &id).await
+    fn named_user<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
+        Box::pin(async move {
+            let (of, name) = (&realm.realm.id, text::lower(name.trim()));
+            if is_nobodys(&name) {
+                return Ok(None);
             }
-            Ok(None) => Ok(None),
-            Err(error) if is_away(&error) => {
-                Box::pin(self.remembered_user(realm, &name)).await.map(Some).ok_or_else(|| unknown(error))
+            match ask(self.id_of(realm, &name)).await {
+                Ok(Some(id)) => {
+                    self.caches.people.keep_name(of, Name::Typed(name), &id);
+                    self.user(realm, &id).await
+                }
+                Ok(None) => Ok(None),
+                Err(error) if is_away(&error) => {
+                    self.remembered_user(realm, &name).await.map(Some).ok_or_else(|| unknown(error))
+                }
+                Err(error) => Err(error.into()),
             }
-            Err(error) => Err(error.into()),
-        }
+        })
     }
 
     /// Whom a lower-cased name means. The database is asked the same whether anybody has that name or not: how long it takes
@@ -200,25 +257,27 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn service_account(
-        &self,
-        realm: &RealmView,
-        client: &ClientUuid,
-    ) -> Result<Option<Arc<UserRecord>>, Error> {
-        let of = &realm.realm.id;
-        let id = match ask(users::find_service_account(&self.store, of, client)).await {
-            Ok(Some(found)) => {
-                self.keep_service_account(of, client, &found.value.id);
-                found.value.id
-            }
-            Ok(None) => return Ok(None),
-            Err(error) if is_away(&error) => {
-                Box::pin(self.remembered_service_account(of, client)).await.ok_or_else(|| unknown(error))?
-            }
-            Err(error) => return Err(error.into()),
-        };
-        let account = self.user(realm, &id).await?;
-        Ok(account.filter(|account| account.user.service_account_client.as_ref() == Some(client)))
+    pub fn service_account<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        client: &'a ClientUuid,
+    ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
+        Box::pin(async move {
+            let of = &realm.realm.id;
+            let id = match ask(users::find_service_account(&self.store, of, client)).await {
+                Ok(Some(found)) => {
+                    self.keep_service_account(of, client, &found.value.id);
+                    found.value.id
+                }
+                Ok(None) => return Ok(None),
+                Err(error) if is_away(&error) => {
+                    self.remembered_service_account(of, client).await.ok_or_else(|| unknown(error))?
+                }
+                Err(error) => return Err(error.into()),
+            };
+            let account = self.user(realm, &id).await?;
+            Ok(account.filter(|account| account.user.service_account_client.as_ref() == Some(client)))
+        })
     }
 
     /// The credentials of a user, in the order in which they are offered.

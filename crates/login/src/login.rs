@@ -3,6 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use axum::response::Response;
+use futures::future::BoxFuture;
 use http::HeaderMap;
 use keyraft_core::{Core, RealmView};
 use keyraft_web::{
@@ -51,26 +52,26 @@ impl Login {
     }
 
     /// The same by way of an address that the browser may ask again: what it asked now cannot be asked twice.
-    pub async fn begin_once(&self, browser: Browser, request: LoginRequest) -> Response {
-        Journey::restart(self.clone(), browser, request).await
+    pub fn begin_once(&self, browser: Browser, request: LoginRequest) -> BoxFuture<'_, Response> {
+        Box::pin(Journey::restart(self.clone(), browser, request))
     }
 
     /// The same at another door: with a forgotten password, or for a new account. Where the realm keeps it shut the
     /// answer says so.
-    pub async fn begin_at(&self, door: Door, browser: Browser, request: LoginRequest) -> Response {
-        Journey::begin(self.clone(), browser, request, door).await
+    pub fn begin_at(&self, door: Door, browser: Browser, request: LoginRequest) -> BoxFuture<'_, Response> {
+        Box::pin(Journey::begin(self.clone(), browser, request, door))
     }
 
     /// Begins with the mail that invites somebody to an organization who has no account yet. Its `token` opens the door to a
     /// new one, where the realm keeps that shut as well.
-    pub async fn begin_invited(
+    pub fn begin_invited(
         &self,
         realm: Arc<RealmView>,
         origin: RequestOrigin,
         headers: HeaderMap,
         query: Fields,
-    ) -> Response {
-        invitation::register(self, &Arrival { realm, query, headers, origin }).await
+    ) -> BoxFuture<'_, Response> {
+        Box::pin(async move { invitation::register(self, &Arrival { realm, query, headers, origin }).await })
     }
 
     pub(crate) fn parts(&self) -> &Parts {

@@ -43,6 +43,7 @@ mod tests;
 
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
+use futures::future::BoxFuture;
 use openraft::{Config, ServerState, SnapshotPolicy, async_runtime::WatchReceiver, error::RaftError};
 use tokio::{net::TcpListener, sync::watch, task::AbortHandle};
 
@@ -222,9 +223,9 @@ impl Engine {
     }
 
     /// Writes a command.
-    pub(crate) async fn write(&self, command: Command) -> Result<Outcome, Error> {
-        // Boxed: every step of every protocol holds this future, and would be as large and as deep as openraft's.
-        Box::pin(self.proposer.propose(Body::Command(Box::new(command)))).await
+    pub(crate) fn write(&self, command: Command) -> BoxFuture<'_, Result<Outcome, Error>> {
+        // Boxed: otherwise every caller's future would be as large as openraft's, and its crate would compile that code.
+        Box::pin(self.proposer.propose(Body::Command(Box::new(command))))
     }
 
     /// Waits until the state is known to hold every answered write.

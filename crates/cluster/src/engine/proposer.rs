@@ -6,7 +6,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures::TryStreamExt;
+use futures::{TryStreamExt, future::BoxFuture};
 use keyraft_model::UnixMs;
 use openraft::{ServerState, async_runtime::WatchReceiver, error::RaftError};
 use tokio::{
@@ -235,29 +235,31 @@ impl Proposer {
             return Ok(());
         }
         let Some(peers) = &self.peers else { return Err(Error::NoQuorum) };
-        Box::pin(self.read_among(peers)).await
+        self.read_among(peers).await
     }
 
-    async fn read_among(&self, peers: &Peers) -> Result<(), Error> {
-        let mut lead = self.lead.clone();
-        let current = async {
-            self.epoch_begun().await?;
-            loop {
-                if lead.borrow_and_update().who == Who::Stopped {
-                    return Err(Error::Stopped);
+    fn read_among<'a>(&'a self, peers: &'a Peers) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let mut lead = self.lead.clone();
+            let current = async {
+                self.epoch_begun().await?;
+                loop {
+                    if lead.borrow_and_update().who == Who::Stopped {
+                        return Err(Error::Stopped);
+                    }
+                    if let Some(index) = peers.rounds.join().await {
+                        let mut applied = self.applied.clone();
+                        applied.wait_for(|applied| *applied >= index).await.map_err(|_| Error::Stopped)?;
+                        return Ok(());
+                    }
+                    pause(&mut lead).await?;
                 }
-                if let Some(index) = peers.rounds.join().await {
-                    let mut applied = self.applied.clone();
-                    applied.wait_for(|applied| *applied >= index).await.map_err(|_| Error::Stopped)?;
-                    return Ok(());
-                }
-                pause(&mut lead).await?;
+            };
+            tokio::select! {
+                current = current => current,
+                () = self.word.lost() => Err(Error::NoQuorum),
             }
-        };
-        tokio::select! {
-            current = current => current,
-            () = self.word.lost() => Err(Error::NoQuorum),
-        }
+        })
     }
 
     /// Whether this node leads and nobody else could. It may have yet to apply its own log.

@@ -2,6 +2,7 @@
 
 use std::{ops::ControlFlow, sync::Arc, time::Duration};
 
+use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 use tokio::time::{sleep, timeout};
 
@@ -47,11 +48,17 @@ impl Loader {
     /// # Errors
     /// [`Error::Away`] when the database does not answer: nothing is known, which is never a "no". [`Error::Busy`]
     /// where there is no room. As [`crate::Cluster::write`].
-    pub(crate) async fn load(&self, sessions: &[(String, Kind)], used: Option<&Used>) -> Result<(), Error> {
-        for sessions in sessions.chunks(AT_ONCE) {
-            self.load_few(sessions, used).await?;
-        }
-        Ok(())
+    pub(crate) fn load<'a>(
+        &'a self,
+        sessions: &'a [(String, Kind)],
+        used: Option<&'a Used>,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            for sessions in sessions.chunks(AT_ONCE) {
+                self.load_few(sessions, used).await?;
+            }
+            Ok(())
+        })
     }
 
     async fn load_few(&self, sessions: &[(String, Kind)], used: Option<&Used>) -> Result<(), Error> {
@@ -141,19 +148,22 @@ impl Loader {
         }
     }
 
-    async fn page(
-        &self,
-        whose: &Whose,
+    fn page<'a>(
+        &'a self,
+        whose: &'a Whose,
         kind: Kind,
         now: UnixMs,
         after: Option<(UserId, String)>,
-    ) -> Result<Vec<LoadRow>, Error> {
-        let flushed = View::new(Arc::clone(&self.shared)).persisted();
-        let answer = self.backing.list(whose.clone(), kind, now, (after, PAGE)).await.map_err(Error::Away)?;
-        if answer.position < flushed {
-            return Err(away("the database is of the past"));
-        }
-        Ok(answer.rows)
+    ) -> BoxFuture<'a, Result<Vec<LoadRow>, Error>> {
+        Box::pin(async move {
+            let flushed = View::new(Arc::clone(&self.shared)).persisted();
+            let answer =
+                self.backing.list(whose.clone(), kind, now, (after, PAGE)).await.map_err(Error::Away)?;
+            if answer.position < flushed {
+                return Err(away("the database is of the past"));
+            }
+            Ok(answer.rows)
+        })
     }
 
     async fn ask(&self, sessions: &[(String, Kind)]) -> Result<Answer, Error> {
