@@ -9,7 +9,7 @@ use crate::page::{accessible, eventually, fits};
 
 #[tokio::test]
 async fn a_person_signs_out_of_all_other_devices() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // the original's are an application of their own
     }

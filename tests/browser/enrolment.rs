@@ -26,7 +26,7 @@ async fn enrolment_is_good_in_the_dark() -> Result<()> {
 }
 
 async fn enrolment(window: Window) -> Result<()> {
-    let (keyraft, mailbox) = (Keyraft::start(KEYRAFT).await?, Mailbox::start().await?);
+    let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
     let settings = json!({ "registrationAllowed": true, "smtpServer": mailbox.settings() });
     let realm = keyraft.realm("enrolment", settings).await?;
     offer_terms(&keyraft, &realm).await?;

@@ -23,7 +23,7 @@ async fn every_page_is_good_in_the_dark() -> Result<()> {
 
 #[tokio::test]
 async fn pages_from_right_to_left_are_good() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("arabic", realm_settings()).await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window { size: SMALL, ..Window::default() }).await? else {
@@ -39,7 +39,7 @@ async fn pages_from_right_to_left_are_good() -> Result<()> {
 
 #[tokio::test]
 async fn a_login_in_two_steps_and_a_page_that_is_out_of_date_are_good() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // how the original looks is not ours to judge
     }
@@ -76,7 +76,7 @@ fn realm_settings() -> Value {
 }
 
 async fn every_page(window: Window) -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("pages", realm_settings()).await?;
     let shop = App::start(&realm, "shop", json!({ "consentRequired": true })).await?;
     let Some(browser) = Browser::open(window).await? else { return Ok(()) };

@@ -10,7 +10,7 @@ use crate::sign_in::ALERT;
 
 #[tokio::test]
 async fn everything_works_without_script() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("noscript", json!({})).await?;
     let alice = realm.person_with_codes("alice").await?;
     let bob = realm.person_with("bob", json!({ "requiredActions": ["UPDATE_PASSWORD"] })).await?;
@@ -40,7 +40,7 @@ async fn everything_works_without_script() -> Result<()> {
 
 #[tokio::test]
 async fn two_tabs_may_sign_in_one_after_the_other() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("tabs", json!({})).await?;
     let alice = realm.person("alice").await?;
     let (shop, bank) =
@@ -67,7 +67,7 @@ async fn two_tabs_may_sign_in_one_after_the_other() -> Result<()> {
 
 #[tokio::test]
 async fn back_to_the_form_and_forward_again() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("back", json!({})).await?;
     let alice = realm.person_with_codes("alice").await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
@@ -102,7 +102,7 @@ async fn back_to_the_form_and_forward_again() -> Result<()> {
 
 #[tokio::test]
 async fn a_form_may_be_sent_twice() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("twice", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
@@ -134,7 +134,7 @@ async fn a_form_may_be_sent_twice() -> Result<()> {
 
 #[tokio::test]
 async fn a_page_may_be_loaded_again() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("reload", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
@@ -155,7 +155,7 @@ async fn a_page_may_be_loaded_again() -> Result<()> {
 
 #[tokio::test]
 async fn a_form_of_another_browser_starts_the_same_request_again() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // the original answers with an error page without a way on
     }

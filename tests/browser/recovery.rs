@@ -22,7 +22,7 @@ async fn who_forgot_a_password_finds_good_pages_in_the_dark() -> Result<()> {
 }
 
 async fn forgotten(window: Window) -> Result<()> {
-    let (keyraft, mailbox) = (Keyraft::start(KEYRAFT).await?, Mailbox::start().await?);
+    let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
     let settings = json!({
         "registrationAllowed": true, "resetPasswordAllowed": true, "smtpServer": mailbox.settings(),
     });
@@ -45,7 +45,7 @@ async fn forgotten(window: Window) -> Result<()> {
 
 #[tokio::test]
 async fn recovery_works_without_script() -> Result<()> {
-    let (keyraft, mailbox) = (Keyraft::start(KEYRAFT).await?, Mailbox::start().await?);
+    let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
     let settings = json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() });
     let realm = keyraft.realm("plain", settings).await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
@@ -71,7 +71,7 @@ async fn recovery_works_without_script() -> Result<()> {
 
 #[tokio::test]
 async fn a_link_of_an_administrator_leads_through_what_he_asks_for() -> Result<()> {
-    let (keyraft, mailbox) = (Keyraft::start(KEYRAFT).await?, Mailbox::start().await?);
+    let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
     let realm = keyraft.realm("asked", json!({ "smtpServer": mailbox.settings() })).await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
     let carol = realm.person("carol").await?;

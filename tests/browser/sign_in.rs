@@ -11,7 +11,7 @@ pub(crate) const ALERT: &str = "[role=alert], [id^=input-error], .pf-m-danger";
 
 #[tokio::test]
 async fn a_person_signs_in_to_a_site_of_another_origin() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("signin", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
@@ -27,7 +27,7 @@ async fn a_person_signs_in_to_a_site_of_another_origin() -> Result<()> {
 
 #[tokio::test]
 async fn a_wrong_password_keeps_the_name_and_says_the_same_as_a_wrong_name() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("wrong", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
@@ -55,7 +55,7 @@ async fn a_wrong_password_keeps_the_name_and_says_the_same_as_a_wrong_name() -> 
 
 #[tokio::test]
 async fn a_one_time_code_is_asked_for_and_a_wrong_one_refused() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("code", json!({})).await?;
     let (alice, shop) =
         (realm.person_with_codes("alice").await?, App::start(&realm, "shop", json!({})).await?);
@@ -79,7 +79,7 @@ async fn a_one_time_code_is_asked_for_and_a_wrong_one_refused() -> Result<()> {
 
 #[tokio::test]
 async fn only_remember_me_outlives_the_browser() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("remember", json!({ "rememberMe": true })).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
 

@@ -10,7 +10,7 @@ use crate::page::eventually;
 
 #[tokio::test]
 async fn a_second_application_asks_nothing() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("sso", json!({})).await?;
     let alice = realm.person("alice").await?;
     let (shop, bank) =
@@ -33,7 +33,7 @@ async fn a_second_application_asks_nothing() -> Result<()> {
 
 #[tokio::test]
 async fn signing_out_of_one_application_signs_out_of_all() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("signout", json!({})).await?;
     let alice = realm.person("alice").await?;
     let (shop, bank) =
@@ -60,7 +60,7 @@ async fn signing_out_of_one_application_signs_out_of_all() -> Result<()> {
 
 #[tokio::test]
 async fn signing_out_without_a_hint_asks_first() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("asks", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
@@ -82,7 +82,7 @@ async fn signing_out_without_a_hint_asks_first() -> Result<()> {
 
 #[tokio::test]
 async fn an_administrator_signs_somebody_out_everywhere() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("everywhere", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
     let Some(desktop) = Browser::open(Window::default()).await? else { return Ok(()) };

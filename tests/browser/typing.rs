@@ -14,7 +14,7 @@ async fn told(browser: &Browser, field: &str) -> Result<Value> {
 
 #[tokio::test]
 async fn a_password_can_be_shown_and_is_hidden_again_when_it_is_sent() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // the original's page has other parts
     }
@@ -39,7 +39,7 @@ async fn a_password_can_be_shown_and_is_hidden_again_when_it_is_sent() -> Result
 
 #[tokio::test]
 async fn each_field_says_what_it_takes_and_caps_lock_is_pointed_out() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // the original's page has other parts
     }

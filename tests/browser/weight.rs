@@ -13,7 +13,7 @@ const MOST_REQUESTS: usize = 4;
 
 #[tokio::test]
 async fn the_first_page_is_light_and_asks_nobody_else() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // the original weighs fifty times as much
     }

@@ -12,13 +12,13 @@ use tokio::{
 };
 
 use crate::{
-    keyraft,
+    fresh_keyraft,
     shop::{Shop, parameter},
 };
 
 /// A server of the test's own, that it may crash.
 async fn mortal() -> Result<Option<Keyraft>> {
-    let keyraft = keyraft().await?;
+    let keyraft = fresh_keyraft().await?;
     if keyraft.inside().is_none() {
         skip("a server that was given is not ended");
         return Ok(None);

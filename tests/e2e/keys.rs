@@ -12,7 +12,7 @@ use tokio::{
     net::TcpListener,
 };
 
-use crate::{forge::Forge, keyraft, shop::Shop};
+use crate::{forge::Forge, fresh_keyraft, shop::Shop};
 
 const KEYS: &str = "org.keycloak.keys.KeyProvider";
 
@@ -39,7 +39,7 @@ fn kid(token: &str) -> Result<Value> {
 
 #[tokio::test]
 async fn keys_that_an_export_left_out_are_made_when_it_comes_in() -> Result<()> {
-    let keyraft = keyraft().await?;
+    let keyraft = fresh_keyraft().await?;
     let priority = json!({ "priority": ["100"] });
     let keys = without_secrets(&[
         ("hmac-generated", json!({ "priority": ["100"], "algorithm": ["HS512"] })),
@@ -61,7 +61,7 @@ async fn keys_that_an_export_left_out_are_made_when_it_comes_in() -> Result<()> 
 
 #[tokio::test]
 async fn a_realm_of_an_old_export_signs_people_in_without_a_key_for_that() -> Result<()> {
-    let keyraft = keyraft().await?;
+    let keyraft = fresh_keyraft().await?;
     let keys = without_secrets(&[("hmac-generated", json!({ "algorithm": ["HS256"] }))]);
     let realm = keyraft.realm("old", keys).await?;
 
@@ -78,7 +78,7 @@ async fn a_realm_of_an_old_export_signs_people_in_without_a_key_for_that() -> Re
 
 #[tokio::test]
 async fn tokens_go_on_when_the_last_key_of_an_algorithm_is_passive() -> Result<()> {
-    let keyraft = keyraft().await?;
+    let keyraft = fresh_keyraft().await?;
     let realm = keyraft.realm("passive", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let before = shop.sign_in(&alice).await?;
@@ -154,7 +154,7 @@ async fn publish(listener: TcpListener, keys: [Value; 2]) -> Result<()> {
 
 #[tokio::test]
 async fn a_key_that_a_client_withdrew_is_gone_when_the_cache_is_cleared() -> Result<()> {
-    let keyraft = keyraft().await?;
+    let keyraft = fresh_keyraft().await?;
     let realm = keyraft.realm("withdrawn", json!({})).await?;
     let (listener, stolen) = (TcpListener::bind("127.0.0.1:0").await?, Forge::new()?);
     let attributes =

@@ -1,8 +1,8 @@
-//! The e2e ring: the binary over HTTP, one file a journey.
+//! The end-to-end suite: the binary over HTTP, one file per feature.
 //!
-//! Every test has a server and a realm of its own and knows nothing of the inside. With `KEYRAFT_TEST_URL` the
-//! journeys run against another server, the original for instance: what they expect is what it does. Tests of
-//! the binary itself (`starting`, `transfer`) are left out then.
+//! Every test has a server to itself, creates its own realms and uses only public interfaces. With `KEYRAFT_TEST_URL` the
+//! tests run against another server, such as Keycloak, to confirm their expectations. Tests of the binary itself
+//! (`starting`, `transfer`) are skipped then.
 
 #![expect(clippy::disallowed_methods, reason = "tests may block their threads")]
 
@@ -21,6 +21,7 @@ mod consent;
 mod crash;
 mod device;
 mod discovery;
+mod docs;
 mod doors;
 mod escalation;
 mod events;
@@ -29,6 +30,7 @@ mod factors;
 mod flows;
 mod foreign;
 mod forge;
+mod formats;
 mod front_channel;
 mod grants;
 mod hashes;
@@ -60,6 +62,7 @@ mod refresh;
 mod refusals;
 mod registering;
 mod registration;
+mod released;
 mod request_ids;
 mod sameness;
 mod service_accounts;
@@ -76,7 +79,12 @@ mod walks;
 use anyhow::Result;
 use keyraft_harness::Keyraft;
 
-/// A server of the test's own.
+/// A server that this test has to itself, usually taken over from a finished test.
 async fn keyraft() -> Result<Keyraft> {
+    Keyraft::reuse(env!("CARGO_BIN_EXE_keyraft")).await
+}
+
+/// A newly started server that generates its realms' keys itself.
+async fn fresh_keyraft() -> Result<Keyraft> {
     Keyraft::start(env!("CARGO_BIN_EXE_keyraft")).await
 }

@@ -26,6 +26,8 @@ pub struct Child {
     process: std::process::Child,
     folder: PathBuf,
     name: String,
+    /// Bytes at the start of the log that belong to earlier tests.
+    log_start: usize,
 }
 
 impl Child {
@@ -51,7 +53,7 @@ impl Child {
             .stderr(log)
             .spawn()
             .with_context(|| format!("starting {name}"))?;
-        Ok(Self { process, folder, name: name.to_owned() })
+        Ok(Self { process, folder, name: name.to_owned(), log_start: 0 })
     }
 
     /// Waits until `ready` says yes.
@@ -155,8 +157,14 @@ impl Child {
     /// Everything that the program has written.
     pub fn whole_log(&self) -> String {
         std::fs::read(self.folder.join("log"))
-            .map(|log| String::from_utf8_lossy(&log).into_owned())
+            .map(|log| String::from_utf8_lossy(log.get(self.log_start..).unwrap_or_default()).into_owned())
             .unwrap_or_default()
+    }
+
+    /// Hides what the program has written so far from [`Child::whole_log`] and [`Child::log`].
+    pub(crate) fn restart_log(&mut self) -> Result<()> {
+        self.log_start = usize::try_from(std::fs::metadata(self.folder.join("log"))?.len())?;
+        Ok(())
     }
 
     /// The last lines of what the program has written.

@@ -60,6 +60,22 @@ impl Database {
         Ok(said.lines().map(str::to_owned).collect())
     }
 
+    /// Loads a plain SQL dump, stopping at the first error.
+    ///
+    /// # Errors
+    /// `psql` is missing, or a statement fails.
+    pub fn restore(&self, dump: &Path) -> Result<()> {
+        let done = Command::new(program()?)
+            .args(["--no-psqlrc", "--quiet", "--single-transaction", "--set", "ON_ERROR_STOP=1", "--file"])
+            .arg(dump)
+            .arg(self.url())
+            .output()?;
+        if !done.status.success() {
+            bail!("restoring {}: {}", dump.display(), String::from_utf8_lossy(&done.stderr));
+        }
+        Ok(())
+    }
+
     /// Keeps a copy of it as it is now. Nobody else may be connected.
     ///
     /// # Errors
@@ -88,6 +104,11 @@ impl Database {
         psql(&self.server, &all).map(drop)
     }
 
+    /// The command that drops it.
+    pub(crate) fn drop_command(&self) -> Result<Command> {
+        psql_command(&self.server, &format!("DROP DATABASE {} WITH (FORCE)", self.name))
+    }
+
     /// Where the server is.
     pub fn upstream(&self) -> Upstream {
         let host = self.server.host_str().unwrap_or("127.0.0.1");
@@ -106,15 +127,19 @@ impl Database {
 impl Drop for Database {
     fn drop(&mut self) {
         // The whole server goes away after the tests: what stays behind costs little.
-        let _ = psql(&self.server, &format!("DROP DATABASE {} WITH (FORCE)", self.name));
+        let _ = self.drop_command().map(|mut command| command.output());
     }
 }
 
+fn psql_command(server: &Url, statement: &str) -> Result<Command> {
+    let mut command = Command::new(program()?);
+    command.args(["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--command", statement]);
+    command.arg(server.as_str());
+    Ok(command)
+}
+
 fn psql(server: &Url, statement: &str) -> Result<String> {
-    let said = Command::new(program()?)
-        .args(["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--command", statement])
-        .arg(server.as_str())
-        .output()?;
+    let said = psql_command(server, statement)?.output()?;
     if !said.status.success() {
         bail!("{statement}: {}", String::from_utf8_lossy(&said.stderr));
     }

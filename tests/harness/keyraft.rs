@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex as Lock, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -15,6 +16,7 @@ use uuid::Uuid;
 use crate::child::{Child, free_port};
 use crate::database::Database;
 use crate::realm::Realm;
+use crate::{pool, realm_keys};
 
 /// Name and password of the first administrator.
 const ADMINISTRATOR: &str = "admin";
@@ -33,14 +35,25 @@ pub struct Keyraft {
     password: String,
     /// Whether others use it too.
     is_shared: bool,
+    /// Present if the server came from [`Keyraft::reuse`].
+    lease: Option<Lease>,
+}
+
+/// One test's use of a pooled server.
+#[derive(Debug, Default)]
+struct Lease {
+    /// The number of realms that the test has created.
+    realms: AtomicUsize,
+    /// Whether the test has changed more than its realms, so that no other test may have the server.
+    is_altered: AtomicBool,
 }
 
 /// The server's process, how it was started, and its database where that is not a file.
 #[derive(Debug)]
-struct Process {
-    child: Child,
+pub(crate) struct Process {
+    pub(crate) child: Child,
     command: Command,
-    _database: Option<Database>,
+    pub(crate) database: Option<Database>,
 }
 
 impl Keyraft {
@@ -58,6 +71,43 @@ impl Keyraft {
         }
     }
 
+    /// Like [`Keyraft::start`], but takes over the server of a finished test where there is one.
+    ///
+    /// The test has the server to itself, with no realm but `master` and an empty log. [`Keyraft::realm`] supplies
+    /// pregenerated RSA keys. A server is not passed on after [`Keyraft::crash`] or a write to `master` through
+    /// [`Keyraft::admin`]; a test that changes `master` in another way needs [`Keyraft::start`].
+    ///
+    /// # Errors
+    /// It does not start, or the server of an earlier test no longer answers.
+    pub async fn reuse(binary: &str) -> Result<Self> {
+        let mut server = match pool::take() {
+            Some((process, url)) => Self::take_over(process, &url).await?,
+            None => Self::start(binary).await?,
+        };
+        server.lease = server.process.is_some().then(Lease::default);
+        Ok(server)
+    }
+
+    async fn take_over(process: Process, url: &str) -> Result<Self> {
+        let mut server = Self::at(url, ADMINISTRATOR, ADMINISTRATOR)?;
+        (server.process, server.is_shared) = (Some(Lock::new(process)), false);
+        let realms = server.read("/admin/realms?briefRepresentation=true").await?;
+        let names = realms.as_array().into_iter().flatten().filter_map(|realm| realm["realm"].as_str());
+        for name in names.filter(|name| *name != "master") {
+            let segment: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
+            let path = format!("/admin/realms/{}", segment.replace('+', "%20"));
+            server.admin(Method::DELETE, &path, None).await?;
+        }
+        server.process().context("the server has a process")?.child.restart_log()?;
+        Ok(server)
+    }
+
+    fn mark_altered(&self) {
+        if let Some(lease) = &self.lease {
+            lease.is_altered.store(true, Ordering::Relaxed);
+        }
+    }
+
     /// A server that runs already, and its administrator.
     ///
     /// # Errors
@@ -72,6 +122,7 @@ impl Keyraft {
             administrator: administrator.to_owned(),
             password: password.to_owned(),
             is_shared: true,
+            lease: None,
         })
     }
 
@@ -80,7 +131,9 @@ impl Keyraft {
     /// # Errors
     /// There is no HTTP client.
     pub(crate) fn of_this_test(url: &str, public: &str, (name, password): (&str, &str)) -> Result<Self> {
-        Ok(Self { public: Some(public.to_owned()), is_shared: false, ..Self::at(url, name, password)? })
+        let mut server = Self::at(url, name, password)?;
+        (server.public, server.is_shared) = (Some(public.to_owned()), false);
+        Ok(server)
     }
 
     /// Starts `binary` with arguments and settings of the test's own, whatever `KEYRAFT_TEST_URL` says.
@@ -132,11 +185,12 @@ impl Keyraft {
             base: format!("http://localhost:{port}{path}"),
             http,
             token: Mutex::new(None),
-            process: Some(Lock::new(Process { child, command, _database: database })),
+            process: Some(Lock::new(Process { child, command, database })),
             administrator: ADMINISTRATOR.to_owned(),
             password: set("KC_BOOTSTRAP_ADMIN_PASSWORD").unwrap_or(ADMINISTRATOR).to_owned(),
             public: public.map(|url| format!("{}{path}", url.trim_end_matches('/'))),
             is_shared: false,
+            lease: None,
         };
         server.wait().await?;
         Ok(server)
@@ -147,6 +201,7 @@ impl Keyraft {
     /// # Errors
     /// It does not start again, or it is not this test's server.
     pub async fn crash(&self) -> Result<()> {
+        self.mark_altered();
         {
             let process = &mut *self.process().context("this server is not the test's own")?;
             process.child.crash(&mut process.command)?;
@@ -216,6 +271,9 @@ impl Keyraft {
     pub async fn realm(&self, name: &str, settings: Value) -> Result<Realm<'_>> {
         let made = self.realm_to_be(name);
         let mut realm = json!({ "realm": made.name(), "enabled": true, "sslRequired": "none" });
+        if let Some(lease) = &self.lease {
+            realm["components"] = realm_keys::components(lease.realms.fetch_add(1, Ordering::Relaxed))?;
+        }
         merge(&mut realm, settings);
         self.admin(Method::POST, "/admin/realms", Some(realm)).await?;
         Ok(made)
@@ -245,6 +303,9 @@ impl Keyraft {
     /// # Errors
     /// No answer, or one that is not a success.
     pub async fn admin(&self, method: Method, path: &str, body: Option<Value>) -> Result<Response> {
+        if method != Method::GET && path.starts_with("/admin/realms/master") {
+            self.mark_altered();
+        }
         let token = self.token().await?;
         let mut request =
             self.http.request(method.clone(), format!("{}{path}", self.base)).bearer_auth(token);
@@ -290,6 +351,18 @@ impl Keyraft {
             answer["access_token"].as_str().with_context(|| format!("no token: {answer}\n{}", self.log()))?;
         *kept = Some((token.to_owned(), Instant::now()));
         Ok(token.to_owned())
+    }
+}
+
+impl Drop for Keyraft {
+    fn drop(&mut self) {
+        let is_reusable = self.lease.take().is_some_and(|lease| !lease.is_altered.into_inner());
+        let Some(process) = self.process.take() else { return };
+        let mut process = process.into_inner().unwrap_or_else(PoisonError::into_inner);
+        if is_reusable && !std::thread::panicking() && process.child.still_runs().is_ok() {
+            // The next test starts a server if this one cannot be kept.
+            let _ = pool::put(process, std::mem::take(&mut self.base));
+        }
     }
 }
 

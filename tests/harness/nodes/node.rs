@@ -105,3 +105,12 @@ impl Node {
         self.child.as_mut().with_context(|| format!("{} never ran", self.name))
     }
 }
+
+impl Drop for Node {
+    /// Kills the process: the test is over, and draining would take seconds for each node.
+    fn drop(&mut self) {
+        if let Some(child) = &mut self.child {
+            let _ = child.kill();
+        }
+    }
+}
