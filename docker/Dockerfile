@@ -2,19 +2,23 @@
 #
 #   docker build --file docker/Dockerfile --tag keyraft:0.1.0 .
 #   docker run --rm --publish 8080:8080 --volume keyraft:/var/lib/keyraft keyraft:0.1.0 start-dev
+#
+# `--build-arg PGO=true` adds profile-guided optimization: a faster server for more than twice the build time.
 
 FROM rust:1.95-slim-bookworm AS build
 WORKDIR /source
-COPY Cargo.toml Cargo.lock ./
+COPY Cargo.toml Cargo.lock LICENSE ./
 COPY .cargo .cargo
 COPY crates crates
 COPY migrations migrations
 COPY tests tests
 COPY web web
 RUN apt-get update && apt-get install --yes --no-install-recommends make
+ARG PGO=false
 # Kernels for ARM have pages of up to 64 KiB, and the allocator must know the largest.
 RUN if [ "$(uname -m)" = aarch64 ]; then export JEMALLOC_SYS_WITH_LG_PAGE=16; fi \
- && cargo xtask dist && cargo xtask sbom >/sbom.json
+ && if [ "$PGO" = true ]; then cargo xtask dist --pgo; else cargo xtask dist; fi \
+ && cargo xtask sbom >/sbom.json
 
 # The program, the libraries that it is linked with, and the CAs that mail servers and applications are checked by.
 RUN mkdir -p /image/usr/bin /image/usr/share/keyraft /image/etc/ssl/certs /image/tmp /image/var/lib /data/keyraft \

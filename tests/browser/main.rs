@@ -2,8 +2,7 @@
 //!
 //! Applications listen on 127.0.0.1 and the server is called localhost, so every login here crosses sites: cookies
 //! and content security policies that hold only within one site fail. Pages are judged by what a person sees, and
-//! only where the words are Keyraft's own by those (`Keyraft::is_own`). With `KEYRAFT_SHOTS=1` the README's pictures
-//! are taken anew.
+//! only where the words are Keyraft's own by those (`Keyraft::is_own`).
 
 #![expect(
     clippy::disallowed_methods,
@@ -15,7 +14,6 @@ mod enrolment;
 mod every_page;
 mod no_dead_ends;
 mod page;
-mod pictures;
 mod recovery;
 mod sign_in;
 mod single_sign_on;

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 
 use crate::{
     command::{self, cargo, root},
@@ -27,7 +27,7 @@ const OTHER_LOG: &str = "crates/bench/peers/hiqlite/Cargo.toml";
 /// replaces the matching table in [`PAGE`].
 pub(crate) fn run(options: &[String]) -> Result<()> {
     let server = dist::profile_guided()?;
-    has_no_switches(&std::fs::read(&server)?)?;
+    dist::reject_test_switches(&std::fs::read(&server)?)?;
     let mut bench = dist::measuring(&dist::guided("bench")?);
     match options {
         [verb, options @ ..] if verb == "cluster" => {
@@ -79,15 +79,6 @@ fn other_log() -> Result<String> {
     Ok(format!("hiqlite {version}"))
 }
 
-/// What tests alone may switch is in no binary that is shipped: see `crates/cluster/src/lab.rs`.
-fn has_no_switches(binary: &[u8]) -> Result<()> {
-    for switch in ["KEYRAFT_TEST_PLANT", "KEYRAFT_TEST_CLOCK", "KEYRAFT_TEST_AHEAD"] {
-        let is_there = binary.windows(switch.len()).any(|window| window == switch.as_bytes());
-        ensure!(!is_there, "the binary knows {switch}, which tests alone may use");
-    }
-    Ok(())
-}
-
 fn write_down(table: &str, begin: &str) -> Result<()> {
     let path = root().join(PAGE);
     let text = std::fs::read_to_string(&path)?;
@@ -104,12 +95,6 @@ fn replaced(text: &str, begin: &str, table: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_binary_with_a_switch_of_tests_is_not_shipped() {
-        assert!(has_no_switches(b"...KEYRAFT_TEST_...").is_ok());
-        assert!(has_no_switches(b"...KEYRAFT_TEST_PLANT...").is_err());
-    }
 
     #[test]
     fn the_other_log_is_named_with_its_version() {

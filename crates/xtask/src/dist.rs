@@ -1,70 +1,115 @@
-//! Builds the server as it is shipped: laid out for what it does most.
+//! `cargo xtask dist`: builds the server for distribution and packs it into an archive.
 //!
-//! The first build counts what it executes while the benchmark asks it everything for some seconds: one server, three over
-//! a database, and an import. The second one is optimised by these counts
+//! By default it compiles once. With `--pgo` it compiles twice: the first build records a profile while the benchmark
+//! exercises one server, three servers and an import, and the second is optimized with that profile
 //! (<https://doc.rust-lang.org/rustc/profile-guided-optimization.html>).
 
 use std::{
+    fs,
     path::{Path, PathBuf},
     process::Command,
 };
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, ensure};
 
 use crate::{
-    command::{self, cargo, output, say, target},
+    command::{self, cargo, output, root, say, target},
     needs,
     postgres::Postgres,
+    sbom,
 };
 
-/// What the benchmark is told each time, besides the server and, but for the first, its database.
-const REHEARSAL: [&str; 3] = [
+/// The benchmark's arguments for each training run. All runs but the first also get a database.
+const TRAINING: [&str; 3] = [
     "--seconds 3 --rounds 1 --warm-up 0 --idle 0",
     "cluster --seconds 2 --rounds 1 --kills 0 --sessions 0",
     "import --users 5000",
 ];
 
-/// Builds it, and says where it is.
-pub(crate) fn run() -> Result<PathBuf> {
-    let counting = build("keyraft", "counted", &format!("-Cprofile-generate={}", counts().display()))?;
+/// Builds `target/dist/keyraft` and the archive beside it, and prints both paths.
+pub(crate) fn run(pgo: bool) -> Result<()> {
+    let server = if pgo { profile_guided()? } else { plain()? };
+    reject_test_switches(&fs::read(&server)?)?;
+    say(&archive(&server)?.display().to_string());
+    say(&server.display().to_string());
+    Ok(())
+}
+
+fn plain() -> Result<PathBuf> {
+    command::run(&mut cargo(["build", "--locked", "--profile", "dist", "--package", "keyraft"]))?;
+    Ok(server_path())
+}
+
+/// Builds the server with profile-guided optimization and returns its path.
+pub(crate) fn profile_guided() -> Result<PathBuf> {
+    let instrumented = build("keyraft", "counted", &format!("-Cprofile-generate={}", counts().display()))?;
     command::run(&mut cargo(["build", "--locked", "--release", "--package", "bench"]))?;
-    // What an older build has counted says nothing of this one.
-    let _ = std::fs::remove_dir_all(counts());
-    for (at, words) in REHEARSAL.into_iter().enumerate() {
+    // The counts of an older build do not apply to this one.
+    let _ = fs::remove_dir_all(counts());
+    for (at, arguments) in TRAINING.into_iter().enumerate() {
         let mut bench = measuring(&target().join("release/bench"));
-        bench.args(words.split(' ')).arg("--server").arg(&counting);
+        bench.args(arguments.split(' ')).arg("--server").arg(&instrumented);
         let database = if at == 0 { None } else { Some(database()?) };
         command::run(bench.args(database.iter().flat_map(|it| ["--database".to_owned(), it.url()])))?;
     }
-    command::run(Command::new(merger()?).args(["merge", "-o"]).arg(profile()).arg(counts()))?;
+    command::run(Command::new(profdata()?).args(["merge", "-o"]).arg(profile()).arg(counts()))?;
 
-    let shipped = target().join("dist/keyraft");
-    std::fs::create_dir_all(target().join("dist"))?;
-    std::fs::copy(guided("keyraft")?, &shipped).context("cannot copy the server")?;
-    say(&shipped.display().to_string());
-    Ok(shipped)
+    let (optimized, server) = (guided("keyraft")?, server_path());
+    fs::create_dir_all(target().join("dist"))?;
+    // After a plain build the file is a hard link into Cargo's cache, which a copy would overwrite.
+    let _ = fs::remove_file(&server);
+    fs::copy(optimized, &server).context("cannot copy the server")?;
+    Ok(server)
 }
 
-/// The benchmark, without the variable of the tests that a server would take for a setting that it does not know.
+/// Packs the stripped server, its licence and its SBOM into `keyraft-VERSION-TARGET.tar.gz`.
+fn archive(server: &Path) -> Result<PathBuf> {
+    let name = format!("keyraft-{}-{}", env!("CARGO_PKG_VERSION"), host()?);
+    let dist = target().join("dist");
+    let (folder, archive) = (dist.join(&name), dist.join(format!("{name}.tar.gz")));
+    let _ = fs::remove_dir_all(&folder);
+    fs::create_dir_all(&folder)?;
+    command::run(Command::new("strip").arg("-o").arg(folder.join("keyraft")).arg(server))?;
+    fs::copy(root().join("LICENSE"), folder.join("LICENSE")).context("cannot copy LICENSE")?;
+    fs::write(folder.join("sbom.json"), sbom::text()?)?;
+    command::run(Command::new("tar").arg("-czf").arg(&archive).arg("-C").arg(&dist).arg(&name))?;
+    fs::remove_dir_all(&folder)?;
+    Ok(archive)
+}
+
+/// Fails if the binary reads a variable that injects a fault: see `crates/cluster/src/lab.rs`.
+pub(crate) fn reject_test_switches(binary: &[u8]) -> Result<()> {
+    for switch in ["KEYRAFT_TEST_PLANT", "KEYRAFT_TEST_CLOCK", "KEYRAFT_TEST_AHEAD"] {
+        let is_there = binary.windows(switch.len()).any(|window| window == switch.as_bytes());
+        ensure!(!is_there, "the binary reads {switch}, which only test builds may do");
+    }
+    Ok(())
+}
+
+/// The benchmark's command, without the test variable that a server would reject as an unknown setting.
 pub(crate) fn measuring(bench: &Path) -> Command {
     let mut bench = Command::new(bench);
     bench.env_remove("KEYRAFT_REALMS");
     bench
 }
 
-/// Builds a program by what was counted. Cargo does not see that the counts are new: packages that are not, keep the layout
-/// that they have, until the folder `guided` is removed.
+/// Builds a program with the recorded profile. Cargo does not notice a new profile: unchanged packages keep their
+/// layout until the folder `guided` is removed.
 pub(crate) fn guided(package: &str) -> Result<PathBuf> {
     build(package, "guided", &format!("-Cprofile-use={}", profile().display()))
 }
 
-/// Builds a program in a target folder of its own, and says where it is. The flags are for what is built for a named
-/// host, which build scripts are not.
+/// Builds a program in a target folder of its own and returns its path. `--target` keeps the flags away from build
+/// scripts.
 fn build(package: &str, folder: &str, flags: &str) -> Result<PathBuf> {
     let (host, folder) = (host()?, target().join(folder));
-    let words = ["build", "--locked", "--profile", "dist", "--package", package, "--target", &host];
-    command::run(cargo(words).arg("--target-dir").arg(&folder).env("RUSTFLAGS", flags))?;
+    let arguments = ["build", "--locked", "--profile", "dist", "--package", package, "--target", &host];
+    command::run(cargo(arguments).arg("--target-dir").arg(&folder).env("RUSTFLAGS", flags))?;
     Ok(folder.join(host).join("dist").join(package))
+}
+
+fn server_path() -> PathBuf {
+    target().join("dist/keyraft")
 }
 
 fn counts() -> PathBuf {
@@ -85,12 +130,23 @@ fn database() -> Result<Postgres> {
     Postgres::start(&needs::postgres().map_err(|why| anyhow!("three servers share a database: {why}"))?)
 }
 
-/// The compiler's own program that adds counts up: that of another version cannot read them.
-fn merger() -> Result<PathBuf> {
+/// The compiler's own `llvm-profdata`; that of another LLVM version cannot read the counts.
+fn profdata() -> Result<PathBuf> {
     let root = output(Command::new("rustc").args(["--print", "sysroot"]))?;
     let program = Path::new(root.trim()).join("lib/rustlib").join(host()?).join("bin/llvm-profdata");
     if !program.exists() {
         command::run(Command::new("rustup").args(["component", "add", "llvm-tools"]))?;
     }
     Ok(program)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn binary_with_a_test_switch_is_rejected() {
+        assert!(reject_test_switches(b"...KEYRAFT_TEST_...").is_ok());
+        assert!(reject_test_switches(b"...KEYRAFT_TEST_PLANT...").is_err());
+    }
 }

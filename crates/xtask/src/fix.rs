@@ -1,13 +1,13 @@
-//! What may be mended without a decision.
+//! Applies the fixes that need no judgement.
 
 use anyhow::Result;
 
 use crate::{
     command::{self, cargo},
-    readme,
+    settings_reference,
 };
 
-/// Formats, applies clippy's suggestions, refreshes the README's excerpt.
+/// Applies clippy's suggestions, formats, and regenerates the reference in `docs/configuration.md`.
 pub(crate) fn run() -> Result<()> {
     command::run(&mut cargo([
         "clippy",
@@ -18,5 +18,5 @@ pub(crate) fn run() -> Result<()> {
         "--allow-staged",
     ]))?;
     command::run(&mut cargo(["fmt", "--all"]))?;
-    readme::refresh()
+    settings_reference::refresh()
 }

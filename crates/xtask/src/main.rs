@@ -1,25 +1,26 @@
-//! The project's chores: `cargo xtask test|soak|fix|walls|sbom|dist|parity|bench`.
+//! Development tasks: `cargo xtask test|soak|lint|fix|walls|sbom|dist|screenshots|parity|bench`.
 //!
-//! `test` runs every ring in order, brings what the rings need, and says what it left out; it never writes to
-//! the tree. `fix` may. `soak` runs for hours what `test` runs for minutes. `walls` checks what `deny.toml` says, without a network.
+//! Only `fix`, `screenshots`, `parity run` and `bench --write-docs` change tracked files.
 
-#![expect(clippy::disallowed_methods, reason = "a chore serves no requests: it may wait for files")]
+#![expect(clippy::disallowed_methods, reason = "a task serves no requests, so it may block")]
 
 mod bench;
 mod command;
 mod dist;
 mod failures;
 mod fix;
+mod injected_bugs;
 mod limit;
+mod lint;
 mod needs;
 mod parity;
-mod plants;
 mod postgres;
-mod readme;
-mod rings;
 mod rows;
 mod sbom;
+mod screenshots;
+mod settings_reference;
 mod soak;
+mod suites;
 mod tally;
 mod walls;
 
@@ -27,61 +28,110 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use crate::rings::Ring;
+use crate::suites::Suite;
 
-/// The project's chores.
+/// Development tasks for Keyraft.
 #[derive(Parser)]
 struct Cli {
     #[command(subcommand)]
-    chore: Chore,
+    task: Task,
 }
 
 #[derive(Subcommand)]
-enum Chore {
-    /// Run the tests, ring after ring; all of them when none is named.
+enum Task {
+    /// Run the named test suites, or all quick ones.
     Test {
-        /// Rings to run.
-        rings: Vec<Ring>,
+        /// Suites to run.
+        suites: Vec<Suite>,
+        /// Also run the slow suites: injected bugs and Kubernetes.
+        #[arg(long, conflicts_with = "suites")]
+        full: bool,
     },
-    /// Run the long forms of the tests, or see that they find bugs that are put in on purpose.
+    /// Run the long variants of the tests, or check that they find injected bugs.
     Soak(soak::Soak),
-    /// Format, apply clippy's suggestions, refresh generated excerpts.
+    /// Lint and type-check the Python, JavaScript, shell and Go files.
+    Lint,
+    /// Apply clippy's suggestions, format, and regenerate the configuration reference.
     Fix,
-    /// Check dependencies against deny.toml: licences, sources, and who may use what.
+    /// Check licences, sources and dependency rules against deny.toml.
     Walls,
-    /// List what the server is made of, in `CycloneDX`'s form.
+    /// Print the server's software bill of materials as `CycloneDX` JSON.
     Sbom,
-    /// Build the server as it is shipped.
-    Dist,
-    /// Compare with what Keycloak answered.
+    /// Build the server for distribution and pack it into an archive.
+    Dist {
+        /// Use profile-guided optimization, which compiles twice and needs PostgreSQL.
+        #[arg(long)]
+        pgo: bool,
+    },
+    /// Retake the screenshots in web/shots.
+    Screenshots,
+    /// Compare responses with those recorded from Keycloak.
     Parity {
         #[command(subcommand)]
         verb: parity::Parity,
     },
-    /// Measure speed; further words go to the benchmark.
+    /// Run the benchmark.
     Bench {
-        /// What the benchmark is told.
+        /// Arguments for the benchmark.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         options: Vec<String>,
     },
 }
 
 fn main() -> ExitCode {
-    let done = match Cli::parse().chore {
-        Chore::Test { rings } => rings::run(&rings),
-        Chore::Soak(soak) => soak::run(&soak),
-        Chore::Fix => fix::run(),
-        Chore::Walls => walls::run(),
-        Chore::Sbom => sbom::run(),
-        Chore::Dist => dist::run().map(drop),
-        Chore::Parity { verb } => parity::run(&verb),
-        Chore::Bench { options } => bench::run(&options),
+    let done = match Cli::parse().task {
+        Task::Test { suites, full } => suites::run(&suites, full),
+        Task::Soak(soak) => soak::run(&soak),
+        Task::Lint => lint::run(),
+        Task::Fix => fix::run(),
+        Task::Walls => walls::run(),
+        Task::Sbom => sbom::run(),
+        Task::Dist { pgo } => dist::run(pgo),
+        Task::Screenshots => screenshots::run(),
+        Task::Parity { verb } => parity::run(&verb),
+        Task::Bench { options } => bench::run(&options),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             command::say(&format!("xtask: {error:#}"));
             ExitCode::FAILURE
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Command lines that a release accepted. Add to this list; never remove from it.
+    const RELEASED: &[&str] = &[
+        "test",
+        "test unit e2e cluster parity browser clients cockroach helm",
+        "test bugs",
+        "test --full",
+        "soak --minutes 1 --seed 7 --only simulation,walks,starts,rows,faults",
+        "soak --plant",
+        "lint",
+        "fix",
+        "walls",
+        "sbom",
+        "dist",
+        "dist --pgo",
+        "screenshots",
+        "parity run URL --areas a,b --only fresh",
+        "parity run --nodes 3",
+        "parity report",
+        "parity record URL --requests FILE --to FILE",
+        "bench cluster --write-architecture",
+    ];
+
+    #[test]
+    fn released_command_lines_are_still_accepted() {
+        for line in RELEASED {
+            if let Err(error) = Cli::try_parse_from(["xtask"].into_iter().chain(line.split(' '))) {
+                panic!("cargo xtask {line}: {error}");
+            }
         }
     }
 }

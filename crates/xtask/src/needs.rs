@@ -1,4 +1,4 @@
-//! What the rings need from the machine, and how it gets there.
+//! Finds or installs the programs that the test suites and linters need.
 //!
 //! On a Debian machine that is ours to change (we are root) missing packages are installed, and that is said;
 //! elsewhere the one command that installs them is told at the end.
@@ -46,6 +46,8 @@ const PYTHON: Need = Need {
         command.args(["-c", "import ensurepip"]).output().is_ok_and(|output| output.status.success())
     },
 };
+const SHELLCHECK: Need =
+    Need { what: "shellcheck", packages: &["shellcheck"], is_there: || program("shellcheck") };
 
 /// The folder with PostgreSQL's server programs.
 pub(crate) fn postgres() -> Result<PathBuf, String> {
@@ -82,12 +84,17 @@ pub(crate) fn python() -> Result<(), String> {
     PYTHON.bring()
 }
 
+/// The linter for shell scripts.
+pub(crate) fn shellcheck() -> Result<(), String> {
+    SHELLCHECK.bring()
+}
+
 /// The Go toolchain. Debian's own is too old before Debian 13, so it is not installed from there.
 pub(crate) fn go() -> Result<(), String> {
     if program("go") { Ok(()) } else { Err("Go 1.23 or newer is missing (https://go.dev/dl)".to_owned()) }
 }
 
-/// Whether this is a run whose verdict others rely on: there a ring that lacks something has failed.
+/// Whether this is a run whose verdict others rely on: there a suite that lacks something has failed.
 pub(crate) fn is_ci() -> bool {
     std::env::var_os("CI").is_some()
 }

@@ -11,7 +11,7 @@ use clap::Subcommand;
 
 use crate::{
     command::{self, root, say},
-    rings::{Outcome, Ring, Server},
+    suites::{Outcome, Server, Suite},
 };
 
 /// What to do with the recorded answers.
@@ -52,7 +52,7 @@ pub(crate) fn run(verb: &Parity) -> Result<()> {
     match verb {
         Parity::Run { url, areas, only, nodes } => {
             if let Some(nodes) = nodes {
-                let mut outcome = Outcome::of(Ring::Parity);
+                let mut outcome = Outcome::of(Suite::Parity);
                 let server = Server::find(&mut outcome, "the nodes")?;
                 let server = server.context("several nodes need PostgreSQL")?;
                 ring.env("KEYRAFT_PARITY_NODES", nodes.to_string()).env("KEYRAFT_TEST_PG_URL", server.url());

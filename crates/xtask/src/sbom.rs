@@ -10,11 +10,16 @@ use crate::command::{cargo, output, say};
 
 /// Prints the list.
 pub(crate) fn run() -> Result<()> {
+    say(&text()?);
+    Ok(())
+}
+
+/// The list as JSON.
+pub(crate) fn text() -> Result<String> {
     let tree = ["tree", "--locked", "--package", "keyraft", "--edges", "normal"];
     let form = ["--prefix", "none", "--format", "{p}\t{l}"];
     let tree = output(&mut cargo(tree.into_iter().chain(form)))?;
-    say(&serde_json::to_string_pretty(&bill(&tree)?)?);
-    Ok(())
+    Ok(serde_json::to_string_pretty(&bill(&tree)?)?)
 }
 
 fn bill(tree: &str) -> Result<Value> {

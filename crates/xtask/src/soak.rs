@@ -1,4 +1,4 @@
-//! `cargo xtask soak`: the long forms of what the rings run in a short one.
+//! `cargo xtask soak`: the long forms of what the test suites run in a short one.
 //!
 //! The simulated cluster, seed after seed; a hundred thousand walks to the login page; starting at once, again and
 //! again; the recorded answers at three nodes; three processes with a fault every ten seconds. What was done is
@@ -11,7 +11,7 @@ use clap::{Args, ValueEnum};
 
 use crate::{
     command::{say, shown, test},
-    needs, plants,
+    injected_bugs, needs,
     postgres::Postgres,
 };
 
@@ -41,7 +41,7 @@ enum Part {
     Walks,
     /// Three nodes started at once, a hundred times.
     Starts,
-    /// The rows of the cluster ring with long times.
+    /// The rows of the cluster suite with long times.
     Rows,
     /// Three processes, a fault every ten seconds, and a look at the history.
     Faults,
@@ -50,7 +50,7 @@ enum Part {
 /// Runs the parts, and names those that failed.
 pub(crate) fn run(soak: &Soak) -> Result<()> {
     if soak.plant {
-        return plants::run();
+        return injected_bugs::run();
     }
     let history = std::env::temp_dir().join(format!("keyraft-soak-{}", soak.seed));
     std::fs::create_dir_all(&history)?;
@@ -85,7 +85,7 @@ impl Soak {
             }
             Part::Walks => shows(tests(&["--test", "e2e"], &["walks"]).env("KEYRAFT_LONG", "1")),
             Part::Starts => {
-                let mut command = tests(&["--test", "members"], &["three_nodes_started_at_once"]);
+                let mut command = tests(&["--test", "integration"], &["three_nodes_started_at_once"]);
                 shows(command.env("KEYRAFT_TEST_FORMATIONS", "100"))
             }
             Part::Rows => over_postgres(|url| {

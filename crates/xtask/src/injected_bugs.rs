@@ -1,8 +1,7 @@
-//! `cargo xtask soak --plant`: bugs that are put in on purpose, and the tests that must find each.
+//! Checks that the tests find injected bugs: `cargo xtask test bugs`, or `cargo xtask soak --plant`.
 //!
-//! A suite that finds nothing proves something only if it would have found it. Each bug is a switch that builds with
-//! debug assertions alone have (`crates/cluster/src/lab.rs`). First all tests named here must pass without any; then
-//! each bug must make one of its tests fail.
+//! Each bug is a switch that exists only in builds with debug assertions (`crates/cluster/src/lab.rs`). The tests named
+//! here must first pass without a bug; then each bug must make one of its tests fail.
 
 use std::{process::Command, time::Instant};
 
@@ -11,12 +10,12 @@ use anyhow::{Result, bail};
 use crate::command::{self, say};
 
 /// A bug.
-struct Plant {
+struct Bug {
     /// As `KEYRAFT_TEST_PLANT` names it.
     name: &'static str,
     /// What it does.
     what: &'static str,
-    /// Where it must be found: what follows `cargo test` of all rooms.
+    /// Where it must be found: what follows `cargo test --workspace`.
     found_by: &'static [&'static str],
 }
 
@@ -24,25 +23,25 @@ struct Plant {
 const COMMANDS: &[&str] =
     &["--lib", "--", "machine::origins", "machine::tests::commands", "engine::sim::whatever"];
 
-const PLANTS: [Plant; 6] = [
-    Plant { name: "ack-before-fsync", what: "entries count as synced before they are", found_by: COMMANDS },
-    Plant {
+const BUGS: [Bug; COUNT as usize] = [
+    Bug { name: "ack-before-fsync", what: "entries count as synced before they are", found_by: COMMANDS },
+    Bug {
         name: "reused-id",
         what: "a wiped disk takes the node id of the one before it",
         found_by: &["--lib", "--", "members::bootstrap"],
     },
-    Plant {
+    Bug {
         name: "window-by-count",
         what: "answers are kept by their number, not until they have arrived",
         found_by: COMMANDS,
     },
-    Plant { name: "no-window", what: "a command that is asked again is done again", found_by: COMMANDS },
-    Plant {
+    Bug { name: "no-window", what: "a command that is asked again is done again", found_by: COMMANDS },
+    Bug {
         name: "end-deletes-row",
         what: "the end of a session deletes its row",
-        found_by: &["--test", "sessions"],
+        found_by: &["--test", "integration", "--", "sessions::"],
     },
-    Plant { name: "panicking-command", what: "a command panics while it is decided", found_by: COMMANDS },
+    Bug { name: "panicking-command", what: "a command panics while it is decided", found_by: COMMANDS },
 ];
 
 /// Seeds of the simulation without a bug.
@@ -51,13 +50,16 @@ const SEEDS: &str = "40";
 /// acknowledges too early must lose its power at the right moment.
 const SEEDS_MOST: &str = "600";
 
-/// Puts each in and has it found.
+/// The number of bugs that [`run`] injects.
+pub(crate) const COUNT: u32 = 6;
+
+/// Injects each bug, and fails if one goes unnoticed.
 pub(crate) fn run() -> Result<()> {
     let began = Instant::now();
     let history = std::env::temp_dir().join(format!("keyraft-plants-{}", std::process::id()));
     let mut missed = Vec::new();
     let mut clean: Vec<&[&str]> = Vec::new();
-    for Plant { name, what, found_by } in &PLANTS {
+    for Bug { name, what, found_by } in &BUGS {
         if !clean.contains(found_by) {
             let (failed, ended) = failures(&mut test(found_by, &history))?;
             if !ended {
@@ -79,7 +81,7 @@ pub(crate) fn run() -> Result<()> {
     if !missed.is_empty() {
         bail!("bugs that no test finds: {}", missed.join(", "));
     }
-    say(&format!("{} of {} bugs found in {} s", PLANTS.len(), PLANTS.len(), began.elapsed().as_secs()));
+    say(&format!("{} of {} bugs found in {} s", BUGS.len(), BUGS.len(), began.elapsed().as_secs()));
     Ok(())
 }
 

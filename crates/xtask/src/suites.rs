@@ -1,0 +1,385 @@
+//! `cargo xtask test`: runs the test suites, those that fail fastest first.
+//!
+//! The summary names everything that was left out. A suite that lacks a prerequisite is left out, and in CI (`CI` is set)
+//! it fails. The store is also tested on a real CockroachDB when `KEYRAFT_TEST_CRDB_URL` names one.
+
+use std::{num::NonZero, process::Command, time::Instant};
+
+use anyhow::{Result, bail};
+use clap::ValueEnum;
+
+use crate::{
+    command::{root, say, test},
+    injected_bugs, needs,
+    postgres::Postgres,
+    rows::{self, Ran},
+    screenshots,
+    tally::{Counted, Tally, counted},
+};
+
+/// Most tests spend much of their time waiting for a timer or another process, so several share a core.
+const TESTS_PER_CORE: usize = 3;
+/// The same for the cluster suite, where each test runs three servers.
+const CLUSTERS_PER_CORE: usize = 2;
+/// More tests at once would exhaust the connections of the PostgreSQL that they share.
+const MAX_TESTS_AT_ONCE: usize = 8;
+/// The modules of the cluster suite that saturate the machine or assert on timing. Their tests run one at a time.
+const EXCLUSIVE: [&str; 6] = ["crush::", "faults::", "load::", "login::", "races::", "wires::"];
+/// The test targets that the unit suite runs besides libraries and binaries. A name selects it in every package.
+const CRATE_TARGETS: [&str; 2] = ["integration", "features"];
+
+/// A test suite.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Suite {
+    /// The crates' own tests, including the store on every database and the simulated cluster.
+    Unit,
+    /// The binary over HTTP, on SQLite and on PostgreSQL.
+    E2e,
+    /// Three server processes under faults.
+    Cluster,
+    /// Responses recorded from Keycloak.
+    Parity,
+    /// A real browser.
+    Browser,
+    /// Third-party client libraries.
+    Clients,
+    /// Every SQL statement through the grammar of CockroachDB.
+    Cockroach,
+    /// Injected bugs, each of which a test must find (slow).
+    Bugs,
+    /// The chart on a real Kubernetes (slow).
+    Helm,
+}
+
+impl Suite {
+    const ALL: [Self; 9] = [
+        Self::Unit,
+        Self::Cockroach,
+        Self::E2e,
+        Self::Cluster,
+        Self::Parity,
+        Self::Browser,
+        Self::Clients,
+        Self::Bugs,
+        Self::Helm,
+    ];
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Unit => "unit",
+            Self::E2e => "e2e",
+            Self::Cluster => "cluster",
+            Self::Parity => "parity",
+            Self::Browser => "browser",
+            Self::Clients => "clients",
+            Self::Cockroach => "cockroach",
+            Self::Bugs => "bugs",
+            Self::Helm => "helm",
+        }
+    }
+
+    /// Whether the suite runs when none is named and `--full` is absent.
+    fn is_quick(self) -> bool {
+        !matches!(self, Self::Bugs | Self::Helm)
+    }
+
+    /// The suites to run, in order.
+    fn selected(named: &[Self], full: bool) -> Vec<Self> {
+        let is_selected =
+            |suite: &Self| if named.is_empty() { full || suite.is_quick() } else { named.contains(suite) };
+        Self::ALL.into_iter().filter(is_selected).collect()
+    }
+}
+
+/// How a suite ended.
+pub(crate) struct Outcome {
+    suite: Suite,
+    tally: Tally,
+    good: bool,
+    /// Why it, or a part of it, was left out.
+    left_out: Vec<String>,
+    failures: Vec<String>,
+    /// Which tests have run, and how often.
+    ran: Ran,
+}
+
+impl Outcome {
+    /// Of a suite that has not begun.
+    pub(crate) fn of(suite: Suite) -> Self {
+        let (left_out, failures) = (Vec::new(), Vec::new());
+        Self { suite, tally: Tally::default(), good: true, left_out, failures, ran: Ran::new() }
+    }
+
+    /// Notes what the machine does not have: then the suite, or a part of it, is left out. Where others rely on the
+    /// verdict, that is a failure.
+    fn lacks(&mut self, why: String, is_ci: bool) {
+        self.left_out.push(why);
+        self.good &= !is_ci;
+    }
+
+    fn needs(&mut self, found: Result<(), String>) -> bool {
+        let found = found.map_err(|why| self.lacks(why, needs::is_ci()));
+        found.is_ok()
+    }
+
+    fn add(&mut self, counted: Counted) {
+        self.tally += counted.tally;
+        self.good &= counted.good;
+        self.failures.extend(counted.failures);
+        rows::add(&mut self.ran, &counted.ran);
+    }
+}
+
+/// Runs the named suites; without names, the quick ones or, with `full`, all.
+pub(crate) fn run(named: &[Suite], full: bool) -> Result<()> {
+    let suites = Suite::selected(named, full);
+    let mut outcomes = Vec::new();
+    for &suite in &suites {
+        say(&format!("\n== {}", suite.name()));
+        let began = Instant::now();
+        let outcome = run_suite(suite)?;
+        say(&format!("== {} took {} s", suite.name(), began.elapsed().as_secs()));
+        outcomes.push(outcome);
+    }
+    let mut ran = Ran::new();
+    for outcome in &outcomes {
+        rows::add(&mut ran, &outcome.ran);
+    }
+    let missing = rows::tell(&ran)?;
+    let slow = Suite::ALL.into_iter().filter(|suite| named.is_empty() && !suites.contains(suite));
+    summary(&outcomes, &slow.collect::<Vec<_>>())?;
+    if named.is_empty() && needs::is_ci() && !missing.is_empty() {
+        bail!("not shown, though all suites ran: {}", missing.join("; "));
+    }
+    Ok(())
+}
+
+fn run_suite(suite: Suite) -> Result<Outcome> {
+    let mut outcome = Outcome::of(suite);
+    match suite {
+        Suite::Unit => unit(&mut outcome)?,
+        Suite::Cockroach => folder(&mut outcome, "tests/cockroach", needs::go())?,
+        // It says by itself that there is no cluster.
+        Suite::Helm => folder(&mut outcome, "tests/helm", needs::python())?,
+        Suite::Bugs => bugs(&mut outcome),
+        Suite::Browser => {
+            if outcome.needs(needs::chromium()) {
+                count(&mut outcome, &mut test(["--test", "browser"]))?;
+                if std::env::var_os("KEYRAFT_SHOTS").is_some() {
+                    screenshots::run()?;
+                }
+            }
+        }
+        Suite::Clients => {
+            // Those in other languages are left out one by one, each with a line of its own.
+            for found in [needs::node(), needs::chromium(), needs::apache(), needs::python()] {
+                outcome.needs(found);
+            }
+            count(&mut outcome, &mut test(["--test", "clients"]))?;
+        }
+        Suite::E2e => {
+            count(&mut outcome, &mut parallel(["--test", "e2e"], TESTS_PER_CORE))?;
+            on_postgres(&mut outcome)?;
+        }
+        Suite::Cluster => cluster(&mut outcome)?,
+        Suite::Parity => {
+            count(&mut outcome, &mut test(["--test", "parity"]))?;
+            at_three_nodes(&mut outcome)?;
+        }
+    }
+    Ok(outcome)
+}
+
+/// A PostgreSQL for tests: the one that is named, or one of this run's own while the value lives.
+pub(crate) enum Server {
+    Named(String),
+    Own(Postgres),
+}
+
+impl Server {
+    /// `None`, and said so, where there is none.
+    pub(crate) fn find(outcome: &mut Outcome, what: &str) -> Result<Option<Self>> {
+        Ok(match (std::env::var("KEYRAFT_TEST_PG_URL"), needs::postgres()) {
+            (Ok(url), _) => Some(Self::Named(url)),
+            (Err(_), Ok(binaries)) => Some(Self::Own(Postgres::start(&binaries)?)),
+            (Err(_), Err(why)) => {
+                outcome.lacks(format!("{what} on PostgreSQL: {why}"), needs::is_ci());
+                None
+            }
+        })
+    }
+
+    /// Where it listens.
+    pub(crate) fn url(&self) -> String {
+        match self {
+            Self::Named(url) => url.clone(),
+            Self::Own(postgres) => postgres.url(),
+        }
+    }
+}
+
+/// The e2e suite once more, each server with a database of its own on PostgreSQL.
+fn on_postgres(outcome: &mut Outcome) -> Result<()> {
+    let Some(server) = Server::find(outcome, "e2e")? else { return Ok(()) };
+    let mut command = parallel(["--test", "e2e"], TESTS_PER_CORE);
+    command.env("KEYRAFT_TEST_DB", "pg").env("KEYRAFT_TEST_PG_URL", server.url());
+    count(outcome, &mut command)
+}
+
+/// The same answers from three nodes, each asked in its turn: as many must pass as at one.
+fn at_three_nodes(outcome: &mut Outcome) -> Result<()> {
+    let Some(server) = Server::find(outcome, "three nodes")? else { return Ok(()) };
+    let mut command = test(["--test", "parity"]);
+    command.env("KEYRAFT_PARITY_NODES", "3").env("KEYRAFT_TEST_PG_URL", server.url());
+    let report = root().join("target/parity-nodes.txt");
+    let counted = counted(command.env("KEYRAFT_PARITY_REPORT", report))?;
+    let (here, there) = (outcome.tally.passed, counted.tally.passed);
+    if here != there {
+        outcome.failures.push(format!("three nodes: {there} passed, one node: {here}"));
+        outcome.good = false;
+    }
+    outcome.add(counted);
+    Ok(())
+}
+
+/// Clusters of real processes on one PostgreSQL: first several at a time, then the [`EXCLUSIVE`] ones.
+fn cluster(outcome: &mut Outcome) -> Result<()> {
+    let Some(server) = Server::find(outcome, "the cluster")? else { return Ok(()) };
+    // One row has a browser.
+    outcome.needs(needs::chromium());
+    let target = ["--test", "cluster", "--", "--nocapture"];
+    let mut together = parallel(target, CLUSTERS_PER_CORE);
+    together.args(EXCLUSIVE.into_iter().flat_map(|module| ["--skip", module]));
+    let mut alone = test(target);
+    alone.arg("--test-threads=1").args(EXCLUSIVE);
+    for mut command in [together, alone] {
+        count(outcome, command.env("KEYRAFT_TEST_DB", "pg").env("KEYRAFT_TEST_PG_URL", server.url()))?;
+    }
+    Ok(())
+}
+
+/// Everything but the suites around the binary, against a PostgreSQL of its own where there is one.
+fn unit(outcome: &mut Outcome) -> Result<()> {
+    let postgres = Server::find(outcome, "the store")?;
+    if std::env::var_os("KEYRAFT_TEST_CRDB_URL").is_none() {
+        outcome.left_out.push("the store on a real CockroachDB: KEYRAFT_TEST_CRDB_URL is not set".to_owned());
+    }
+    let targets = CRATE_TARGETS.into_iter().flat_map(|name| ["--test", name]);
+    let targets = ["--no-fail-fast", "--lib", "--bins"].into_iter().chain(targets);
+    let mut command = parallel(targets, TESTS_PER_CORE);
+    if let Some(postgres) = &postgres {
+        command.env("KEYRAFT_TEST_PG_URL", postgres.url());
+    }
+    count(outcome, &mut command)
+}
+
+/// `cargo test` with `per_core` tests at a time on each core, unless `RUST_TEST_THREADS` says otherwise.
+fn parallel<'a>(arguments: impl IntoIterator<Item = &'a str>, per_core: usize) -> Command {
+    let mut command = test(arguments);
+    if std::env::var_os("RUST_TEST_THREADS").is_none() {
+        let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+        command.env("RUST_TEST_THREADS", (cores * per_core).min(MAX_TESTS_AT_ONCE).to_string());
+    }
+    command
+}
+
+/// Counts each injected bug that is found as a passed test.
+fn bugs(outcome: &mut Outcome) {
+    match injected_bugs::run() {
+        Ok(()) => outcome.tally.passed = injected_bugs::COUNT,
+        Err(error) => {
+            (outcome.good, outcome.tally.failed) = (false, 1);
+            outcome.failures.push(format!("{error:#}"));
+        }
+    }
+}
+
+/// A folder with a script of its own, because other people's tools run there.
+fn folder(outcome: &mut Outcome, path: &str, ready: Result<(), String>) -> Result<()> {
+    let script = root().join(path).join("run");
+    if !script.exists() {
+        outcome.lacks(format!("{path} is not there"), needs::is_ci());
+    } else if outcome.needs(ready) {
+        let mut command = Command::new(script);
+        count(outcome, command.current_dir(root()))?;
+    }
+    Ok(())
+}
+
+fn count(outcome: &mut Outcome, command: &mut Command) -> Result<()> {
+    outcome.add(counted(command)?);
+    Ok(())
+}
+
+fn summary(outcomes: &[Outcome], slow: &[Suite]) -> Result<()> {
+    let mut total = Tally::default();
+    say("\n== summary");
+    for Outcome { suite, tally, good, left_out, failures, .. } in outcomes {
+        let verdict = if *good { "ok" } else { "FAILED" };
+        let Tally { passed, failed, skipped } = tally;
+        say(&format!("{:10} {verdict:6} {passed} passed, {failed} failed, {skipped} skipped", suite.name()));
+        for why in left_out {
+            say(&format!("{:10} left out: {why}", ""));
+        }
+        for failure in failures {
+            say(&format!("{:10} {failure}", ""));
+        }
+        total += *tally;
+    }
+    for suite in slow {
+        say(&format!("{:10} left out: slow; `cargo xtask test --full` runs it", suite.name()));
+    }
+    say(&format!("{} passed, {} failed, {} skipped", total.passed, total.failed, total.skipped));
+    if let Some(command) = needs::remedy() {
+        say(&format!("what is missing comes with: {command}"));
+    }
+    let bad: Vec<&str> =
+        outcomes.iter().filter(|outcome| !outcome.good).map(|outcome| outcome.suite.name()).collect();
+    if !bad.is_empty() {
+        bail!("failed: {}", bad.join(", "));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::{cargo, output};
+
+    #[test]
+    fn slow_suites_run_only_when_named_or_with_full() {
+        let quick = Suite::selected(&[], false);
+
+        assert!(
+            quick.contains(&Suite::Cluster) && !quick.contains(&Suite::Bugs) && !quick.contains(&Suite::Helm)
+        );
+        assert_eq!(Suite::selected(&[], true).len(), Suite::value_variants().len());
+        assert_eq!(Suite::selected(&[Suite::Helm, Suite::Unit], false), [Suite::Unit, Suite::Helm]);
+    }
+
+    #[test]
+    fn every_test_target_belongs_to_a_suite() {
+        let metadata = output(&mut cargo(["metadata", "--no-deps", "--format-version", "1"])).unwrap();
+        let metadata: serde_json::Value = serde_json::from_str(&metadata).unwrap();
+        let packages = metadata["packages"].as_array().unwrap();
+        let targets = packages.iter().flat_map(|package| package["targets"].as_array().unwrap());
+
+        for target in targets.filter(|target| target["kind"][0] == "test") {
+            let name = target["name"].as_str().unwrap();
+            let is_run = CRATE_TARGETS.contains(&name) || Suite::ALL.iter().any(|suite| suite.name() == name);
+            assert!(is_run, "no suite runs the test target {name}; move it into tests/integration");
+        }
+    }
+
+    #[test]
+    fn missing_prerequisite_fails_a_suite_only_in_ci() {
+        let after = |is_ci| {
+            let mut outcome = Outcome::of(Suite::Browser);
+            outcome.lacks("chromium is missing".to_owned(), is_ci);
+            let left_out = outcome.left_out.len();
+            (left_out, summary(&[outcome], &[]).is_ok())
+        };
+
+        assert_eq!((after(false), after(true)), ((1, true), (1, false)));
+    }
+}
