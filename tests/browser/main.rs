@@ -1,4 +1,4 @@
-//! The browser ring: what people meet in Chromium.
+//! The browser suite: what people meet in Chromium.
 //!
 //! Applications listen on 127.0.0.1 and the server is called localhost, so every login here crosses sites: cookies
 //! and content security policies that hold only within one site fail. Pages are judged by what a person sees, and

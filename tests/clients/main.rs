@@ -1,4 +1,4 @@
-//! The clients ring: other people's libraries against the real binary, with their own ideas of the protocol.
+//! The clients suite: other people's libraries against the real binary, with their own ideas of the protocol.
 //!
 //! What they check by themselves (signatures, nonces, issuers, state) is the point: a server that only its own
 //! tests understand has failed here. One file per library. Programs in other languages stand in `node` and `python`

@@ -1,4 +1,4 @@
-//! The cluster ring: three real processes over one PostgreSQL, and what becomes of them.
+//! The cluster suite: three real processes over one PostgreSQL, and what becomes of them.
 //!
 //! Each test is a row of the table of what must be survived, and says so when it has run. Where no PostgreSQL is
 //! named the rows are left out, and say that.
@@ -47,7 +47,7 @@ fn skipped() {
 
 /// Says which row has run.
 fn ran(row: &str, began: Instant) {
-    #[expect(clippy::print_stdout, reason = "the ring reports its rows")]
+    #[expect(clippy::print_stdout, reason = "the suite reports its rows")]
     {
         println!("ROW: {row}: {} s", began.elapsed().as_secs());
     }

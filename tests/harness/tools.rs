@@ -6,10 +6,10 @@ use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context as _, Result, bail};
 
-/// One fetch at a time: tests of a ring ask for the same packages.
+/// One fetch at a time: tests of a suite ask for the same packages.
 static FETCHING: Mutex<()> = Mutex::new(());
 
-/// The folder of the rings, `tests/` in the source tree.
+/// The folder of the suites, `tests/` in the source tree.
 pub fn folder() -> PathBuf {
     // As cargo says now, of whichever package it tests: what it has built in another checkout it may run in this one.
     let here = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
@@ -22,7 +22,7 @@ pub fn folder() -> PathBuf {
 fn fetched(name: &str) -> Result<PathBuf> {
     let target = match std::env::var_os("CARGO_TARGET_DIR") {
         Some(target) => PathBuf::from(target),
-        None => folder().parent().context("the rings have no parent folder")?.join("target"),
+        None => folder().parent().context("the suites have no parent folder")?.join("target"),
     };
     let folder = target.join("test-tools").join(name);
     std::fs::create_dir_all(&folder)?;

@@ -1,4 +1,4 @@
-//! The ring proves that it can fail before it says that nothing differs.
+//! The suite proves that it can fail before it says that nothing differs.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -59,7 +59,7 @@ pub(crate) fn run() -> Result<()> {
         ),
         ("and in no others", unreplayable("body.*") == Verdict::Failed),
     ] {
-        ensure!(holds, "the ring is broken: it no longer holds that {sentence}");
+        ensure!(holds, "the suite is broken: it no longer holds that {sentence}");
     }
     Ok(())
 }

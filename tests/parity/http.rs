@@ -61,7 +61,7 @@ pub(crate) struct Origin {
     doubts: Arc<AtomicUsize>,
 }
 
-/// How often in a run a node may say that it does not know just now, as between two leaders: the ring asks what is
+/// How often in a run a node may say that it does not know just now, as between two leaders: the suite asks what is
 /// answered, others whether.
 const MAX_DOUBTS: usize = 10;
 

@@ -1,9 +1,9 @@
-//! The parity ring: what Keycloak 26.7.3 answered, asked again.
+//! The parity suite: what Keycloak 26.7.3 answered, asked again.
 //!
 //! Starts the binary (or takes the server at `KEYRAFT_PARITY_URL`), sends the recorded requests in
 //! their order, and fails on every answer that differs and is on no list. `README.md` says how.
 
-#![expect(clippy::disallowed_methods, reason = "a ring serves no requests: it may wait, and read files")]
+#![expect(clippy::disallowed_methods, reason = "a suite serves no requests: it may wait, and read files")]
 
 mod checks;
 mod compare;
@@ -29,7 +29,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
-use keyraft_harness::{Mailbox, folder as rings};
+use keyraft_harness::{Mailbox, folder as suites};
 use serde_json::Value;
 
 use crate::http::Origin;
@@ -213,7 +213,7 @@ fn subject(exchange: &Value) -> Subject {
 
 fn publish(report: &Report, lists: &Lists) -> Result<()> {
     let path = std::env::var_os("KEYRAFT_PARITY_REPORT")
-        .map_or_else(|| rings().join("../target/parity.txt"), PathBuf::from);
+        .map_or_else(|| suites().join("../target/parity.txt"), PathBuf::from);
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder)?;
     }
@@ -259,7 +259,7 @@ fn above(base: &str) -> String {
 }
 
 fn folder() -> PathBuf {
-    let here = rings().join("parity");
+    let here = suites().join("parity");
     std::env::var_os("KEYRAFT_PARITY_FOLDER").map_or(here, PathBuf::from)
 }
 
@@ -267,7 +267,7 @@ fn read(folder: &Path, name: &str) -> Result<String> {
     std::fs::read_to_string(folder.join(name)).with_context(|| folder.join(name).display().to_string())
 }
 
-#[expect(clippy::print_stdout, reason = "the ring's table is its output")]
+#[expect(clippy::print_stdout, reason = "the suite's table is its output")]
 fn say(text: &str) {
     println!("{text}");
 }

@@ -1,4 +1,4 @@
-//! Ends what hangs: a test that waits for ever fails its ring, and does not take the whole run with it.
+//! Ends what hangs: a test that waits for ever fails its suite, and does not take the whole run with it.
 
 use std::{
     collections::BTreeMap,

@@ -48,19 +48,19 @@ pub(crate) enum Parity {
 
 /// Runs one of them.
 pub(crate) fn run(verb: &Parity) -> Result<()> {
-    let mut ring = command::test(["--test", "parity"]);
+    let mut suite = command::test(["--test", "parity"]);
     match verb {
         Parity::Run { url, areas, only, nodes } => {
             if let Some(nodes) = nodes {
                 let mut outcome = Outcome::of(Suite::Parity);
                 let server = Server::find(&mut outcome, "the nodes")?;
                 let server = server.context("several nodes need PostgreSQL")?;
-                ring.env("KEYRAFT_PARITY_NODES", nodes.to_string()).env("KEYRAFT_TEST_PG_URL", server.url());
-                return command::run(&mut ring);
+                suite.env("KEYRAFT_PARITY_NODES", nodes.to_string()).env("KEYRAFT_TEST_PG_URL", server.url());
+                return command::run(&mut suite);
             }
             for (name, value) in [("URL", url), ("AREAS", areas), ("ONLY", only)] {
                 if let Some(value) = value {
-                    ring.env(format!("KEYRAFT_PARITY_{name}"), value);
+                    suite.env(format!("KEYRAFT_PARITY_{name}"), value);
                 }
             }
         }
@@ -69,14 +69,14 @@ pub(crate) fn run(verb: &Parity) -> Result<()> {
             return Ok(());
         }
         Parity::Record { url, requests, to } => {
-            ring.env("KEYRAFT_PARITY_URL", url).env("KEYRAFT_PARITY_ONLY", "exchanges");
-            ring.env("KEYRAFT_PARITY_RECORD", std::path::absolute(to)?);
+            suite.env("KEYRAFT_PARITY_URL", url).env("KEYRAFT_PARITY_ONLY", "exchanges");
+            suite.env("KEYRAFT_PARITY_RECORD", std::path::absolute(to)?);
             if let Some(requests) = requests {
-                ring.env("KEYRAFT_PARITY_REQUESTS", std::path::absolute(requests)?);
+                suite.env("KEYRAFT_PARITY_REQUESTS", std::path::absolute(requests)?);
             }
         }
     }
-    let done = command::run(&mut ring);
+    let done = command::run(&mut suite);
     if matches!(verb, Parity::Run { url: None, areas: None, only: None, nodes: None }) {
         refresh_page()?;
     }

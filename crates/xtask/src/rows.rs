@@ -1,7 +1,7 @@
 //! The table of what several nodes must survive (`tests/cluster/rows.toml`), and how often a run has shown each row.
 //!
-//! Many rows are shown by tests that need no three processes, in whichever ring is the cheapest; so they are counted over
-//! all rings.
+//! Many rows are shown by tests that need no three processes, in whichever suite is the cheapest; so they are counted over
+//! all suites.
 
 use std::collections::BTreeMap;
 

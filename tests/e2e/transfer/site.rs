@@ -1,4 +1,4 @@
-//! An installation that commands and a server take turns at, on the database that this pass of the ring is for.
+//! An installation that commands and a server take turns at, on the database that this pass of the suite is for.
 
 use std::path::PathBuf;
 
