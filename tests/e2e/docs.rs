@@ -19,7 +19,7 @@ const SKIPPED: [&str; 3] = ["target", "node_modules", "data"];
 const HIDDEN_BUT_OURS: [&str; 2] = [".ci", ".github"];
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+    keyraft_harness::folder().join("..")
 }
 
 fn read(path: &Path) -> Result<String> {
