@@ -277,6 +277,8 @@ async fn all_disks_lost_is_a_new_epoch_when_an_operator_says_so() {
 async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     let mut lab = three().await;
     let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid;
+    // The other two nodes alone are a quorum for that write. A linearizable read waits until this one has it too.
+    assert!(lab.cluster(0).view().await.unwrap().session(&sid, Kind::Online).is_some());
     for place in 0..3 {
         lab.stop(place).await;
     }
