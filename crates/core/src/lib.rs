@@ -69,6 +69,7 @@ pub mod roles;
 pub mod rows;
 pub mod seal;
 pub mod sessions;
+pub mod support;
 pub mod user_profile;
 pub mod users;
 pub mod view;
