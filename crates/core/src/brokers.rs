@@ -53,6 +53,11 @@ pub fn find<'a>(realm: &'a Realm, wanted: &str) -> Option<&'a Rest> {
     list(realm, INSTANCES).find(|broker| alias(broker) == wanted)
 }
 
+/// The identity provider with that alias, unless it is disabled.
+pub fn find_enabled<'a>(realm: &'a Realm, wanted: &str) -> Option<&'a Rest> {
+    all(realm).into_iter().find(|broker| alias(broker) == wanted && is_on(broker, "enabled", true))
+}
+
 /// The same, to change.
 pub(crate) fn find_mut<'a>(realm: &'a mut Realm, wanted: &str) -> Result<Option<&'a mut Rest>, Error> {
     let brokers = list_mut(realm, INSTANCES)?.iter_mut().filter_map(Value::as_object_mut);

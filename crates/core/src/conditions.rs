@@ -16,10 +16,12 @@ const MAX_CLIENTS: usize = 25;
 pub struct NamedRoles(HashMap<String, RoleId>);
 
 impl NamedRoles {
-    /// Whether the user holds the role of that name. Nobody holds one that there is not.
-    pub fn is_held_by(&self, name: &str, realm: &RealmView, user: &UserRecord) -> bool {
-        let Some(id) = self.0.get(name) else { return false };
-        authz::held_roles(realm, user).iter().any(|role| role.id == *id)
+    /// The names of those that the user holds.
+    pub fn held_by(&self, realm: &RealmView, user: Option<&UserRecord>) -> Vec<&str> {
+        let Some(user) = user.filter(|_| !self.0.is_empty()) else { return Vec::new() };
+        let held = authz::held_roles(realm, user);
+        let named = self.0.iter().filter(|(_, id)| held.iter().any(|role| role.id == **id));
+        named.map(|(name, _)| name.as_str()).collect()
     }
 }
 

@@ -4,6 +4,7 @@
 //! function of [`Flows`], and what differs afterwards is written in the same transaction.
 
 mod actions;
+pub mod providers;
 mod tree;
 mod walk;
 

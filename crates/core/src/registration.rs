@@ -7,11 +7,23 @@ use crate::{
     Core, Error, RealmView,
     passwords::check_new,
     policies::password::{PasswordPolicy, Violation},
+    required_actions::Action,
     user_profile::{self, Change, Editor, Fault},
 };
 
 /// Stands in for a user name that is missing, so that what else is wrong is told at the same time.
 const STAND_IN: &str = "missing";
+
+/// The password of a new account.
+#[derive(Debug)]
+pub enum FirstPassword {
+    /// The one from the registration form.
+    Given(Secret),
+    /// The user chooses it in the required action `UPDATE_PASSWORD`.
+    Later,
+    /// The account has none.
+    None,
+}
 
 impl Core {
     /// What a new account would hold, from what a person typed.
@@ -94,7 +106,7 @@ impl Core {
         &self,
         realm: &RealmView,
         values: MultiAttributes,
-        password: Option<Secret>,
+        password: FirstPassword,
         ip: &str,
         invitation: Option<&Invitation>,
     ) -> Result<User, Error> {
@@ -118,8 +130,14 @@ impl Core {
             return Err(Error::NotFound("invitation"));
         }
         let held = match password {
-            Some(password) => vec![self.new_password(realm, password, now, ip).await?],
-            None => Vec::new(),
+            FirstPassword::Given(password) => vec![self.new_password(realm, password, now, ip).await?],
+            FirstPassword::Later => {
+                let action = Action::UpdatePassword.alias();
+                user.required_actions.retain(|due| due != action);
+                user.required_actions.push(action.to_owned());
+                Vec::new()
+            }
+            FirstPassword::None => Vec::new(),
         };
         self.insert_user(realm, &user, &realm.realm.default_groups, &held, invitation).await?;
         Ok(user)

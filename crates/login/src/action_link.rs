@@ -10,6 +10,8 @@ use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
     action_tokens::{ActionToken, Purpose, Unusable},
+    flows::providers::Authenticator,
+    required_actions::Action,
 };
 use keyraft_model::UserId;
 use keyraft_web::page::redirect;
@@ -17,18 +19,14 @@ use keyraft_web::page::redirect;
 use crate::{
     arrival::Arrival,
     auth_session::{self, Door, FollowedLink},
-    authenticate::prove,
-    authenticator::Authenticator,
+    flow::Step,
     invitation,
-    journey::{Journey, Next, fingerprint},
+    journey::{Journey, fingerprint},
     login::{BROWSER, Login},
     mailing,
     protocol::Browser,
     view::{self, Confirmation, Notice},
 };
-
-/// How many steps of a flow a link may prove: a circle in it must not run for ever.
-const MAX_STEPS: usize = 8;
 
 /// Follows the link.
 pub(crate) async fn follow(State(login): State<Login>, arrival: Arrival) -> Response {
@@ -154,20 +152,10 @@ async fn begin(
 /// A forgotten password: the link proves the steps of the flow that mail proves, and the flow says what is owed.
 async fn reset(mut journey: Journey, followed: Followed) -> Result<Response, Error> {
     journey.enter(Door::ResetCredentials);
-    for _ in 0..MAX_STEPS {
-        match journey.step().await? {
-            Ok(Next::Ask(execution, Authenticator::ResetChooseUser | Authenticator::ResetEmail)) => {
-                prove(&mut journey, &execution, Some(&followed.user), "").await?;
-            }
-            Ok(Next::Ask(..) | Next::Done) => {
-                journey.tab.owed = match journey.owed() {
-                    Ok(owed) => owed,
-                    Err(refusal) => return Ok(journey.refuse(&refusal).await),
-                };
-                break;
-            }
-            Err(refusal) => return Ok(journey.refuse(&refusal).await),
-        }
+    if let Ok(Step::Ask(prompt)) = journey.step().await?
+        && prompt.authenticator == Authenticator::ChooseUser
+    {
+        journey.prove(&prompt.execution, Some(&followed.user), "").await?;
     }
     journey.tab.attempted.clone_from(&followed.user.user.username);
     journey.tab.link = Some(followed.link(!followed.is_own));
@@ -190,6 +178,14 @@ async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Er
     })
     .await?;
     journey.event("VERIFY_EMAIL", None, &[]);
+    let user = &followed.user.user;
+    let is_own_login = !followed.is_confirmed() && journey.tab.user.as_ref() == Some(&user.id);
+    let awaits_first_password = user.required_actions.iter().any(|due| due == Action::UpdatePassword.alias())
+        && core.credentials(&realm.realm.id, &user.id).await?.is_empty();
+    if awaits_first_password && !is_own_login {
+        let link = FollowedLink { taken: true, ..followed.link(true) };
+        return run_actions(journey, &user.id, link, Vec::new()).await;
+    }
     if followed.is_confirmed() {
         return Ok(journey.with_cookies(view::email_verified(&journey, followed.back(), false)));
     }
@@ -200,7 +196,7 @@ async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Er
 }
 
 /// What an administrator asks for: done one after the other, and nobody is signed in at the end.
-async fn execute(mut journey: Journey, followed: Followed) -> Result<Response, Error> {
+async fn execute(journey: Journey, followed: Followed) -> Result<Response, Error> {
     let actions = followed.token.rqac.clone().unwrap_or_default();
     let known = &journey.browser.realm.required_actions;
     if actions.iter().any(|action| !known.iter().any(|known| known.alias == *action)) {
@@ -209,19 +205,30 @@ async fn execute(mut journey: Journey, followed: Followed) -> Result<Response, E
     if !followed.is_own {
         return confirm(&journey, &followed, Confirmation::Actions(&actions)).await;
     }
-    journey.enter(Door::Link);
     let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
     let id = &followed.user.user.id;
     if !followed.user.user.email_verified {
         // Whoever has the link, and pressed the button, reads the mail.
         core.change_user(&realm, id, |user| user.email_verified = true).await?;
     }
-    journey.user = core.user(&realm, id).await?;
+    let owed = actions.into_iter().filter(|action| action != "VERIFY_EMAIL").collect();
+    run_actions(journey, id, followed.link(true), owed).await
+}
+
+/// Leads the reader of a link through `owed` and the account's own required actions, without signing them in.
+async fn run_actions(
+    mut journey: Journey,
+    user: &UserId,
+    link: FollowedLink,
+    owed: Vec<String>,
+) -> Result<Response, Error> {
+    journey.enter(Door::Link);
+    journey.user = journey.core().user(&journey.browser.realm, user).await?;
     journey.load_credentials().await?;
-    journey.tab.user = Some(id.clone());
+    journey.tab.user = Some(user.clone());
     journey.tab.credentials = journey.credentials.as_deref().map(fingerprint).unwrap_or_default();
-    journey.tab.owed = actions.into_iter().filter(|action| action != "VERIFY_EMAIL").collect();
-    journey.tab.link = Some(followed.link(true));
+    journey.tab.owed = owed;
+    journey.tab.link = Some(link);
     Ok(journey.advance().await)
 }
 

@@ -100,7 +100,9 @@ pub(crate) async fn due(
     let names = names_due(journey, user);
     let mut enabled: Vec<_> =
         journey.browser.realm.required_actions.iter().filter(|action| action.enabled).collect();
-    enabled.sort_by_key(|action| action.priority);
+    // A new account is nobody's until its email address is verified, so no credential may be set before that.
+    let is_new = journey.tab.door == Door::Registration;
+    enabled.sort_by_key(|action| (!(is_new && action.alias == Action::VerifyEmail.alias()), action.priority));
     let Some(first) = enabled.into_iter().find(|action| names.contains(action.alias.as_str())) else {
         return Ok(Ok(None));
     };
@@ -111,10 +113,7 @@ fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
     let realm = &journey.browser.realm.realm;
     let mut names: BTreeSet<String> = user.user.required_actions.iter().cloned().collect();
     names.extend(journey.tab.owed.iter().cloned());
-    // What a flow owes by a link is noted once, when the link is followed: a done action is not asked for again.
-    if journey.tab.door == Door::SignIn {
-        names.extend(journey.owed().unwrap_or_default());
-    }
+    names.extend(journey.completion.enrolments.iter().map(|action| action.alias().to_owned()));
     if realm.verify_email && !user.user.email_verified {
         names.insert("VERIFY_EMAIL".into());
     }

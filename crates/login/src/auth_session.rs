@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use keyraft_core::action_tokens::Ticket;
 use keyraft_crypto::{encoding, random, seal::DataKeys};
 use keyraft_model::{DurationMs, FlowId, RealmId, UnixMs, UserId};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{flow::Progress, protocol::LoginRequest};
 
@@ -138,18 +138,33 @@ pub struct Tab {
     pub shown: Option<UnixMs>,
     /// The session that was recent enough for the action that is asked for: it stays so while the person types.
     pub recent: Option<String>,
+    /// Sealed separately, behind the other fields.
+    #[serde(skip)]
+    pub extension: TabExtension,
+}
+
+/// The part of a [`Tab`] that cookies of format 1 lack.
+///
+/// It trails the sealed value, where nodes of the previous release ignore it, so a login survives a rolling upgrade.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TabExtension {
+    /// See [`Progress::chosen`].
+    pub chosen: BTreeMap<FlowId, FlowId>,
+    /// Whether the actions of the flow's reset steps were added to [`Tab::owed`].
+    pub has_resets: bool,
 }
 
 impl Tab {
     /// Whether there is nothing to remember: a stranger at the page has no cookie.
     pub fn is_blank(&self) -> bool {
         let is_acting = self.shown.is_some() || self.recent.is_some() || self.action_status.is_some();
-        self.proven.is_empty() && !is_acting && self.link.is_none() && self.mailed.is_none()
+        let is_extended = self.extension != TabExtension::default();
+        self.proven.is_empty() && !is_acting && !is_extended && self.link.is_none() && self.mailed.is_none()
     }
 
     /// Its part that the flow walks on.
     pub fn progress(&self) -> Progress {
-        Progress { proven: self.proven.clone() }
+        Progress { proven: self.proven.clone(), chosen: self.extension.chosen.clone() }
     }
 }
 
@@ -167,13 +182,14 @@ impl Sealing {
 
     /// Seals a request into `client_data`; `None` when it is too large for a URL.
     pub fn seal_request(&self, place: Place<'_>, request: &LoginRequest) -> Option<String> {
-        let text = encoding::base64url(&self.seal(&request_aad(place), request)?);
+        let text = encoding::base64url(&self.seal(&request_aad(place), &(request, &request.idp_hint))?);
         (text.len() <= MAX_CLIENT_DATA).then_some(text)
     }
 
     /// Opens `client_data`; `None` when it was not made here, for this realm and client.
     pub fn open_request(&self, place: Place<'_>, client_data: &str) -> Option<LoginRequest> {
-        self.open(&request_aad(place), client_data)
+        let (request, idp_hint) = self.open(&request_aad(place), client_data)?;
+        Some(LoginRequest { idp_hint, ..request })
     }
 
     /// Seals a tab's progress into its cookie.
@@ -183,12 +199,13 @@ impl Sealing {
         // As long for a name that nobody has: the cookie's length must not tell who has an account.
         let of_user = tab.user.as_ref().map_or(0, |id| 1 + id.as_str().len()) + tab.credentials.len();
         let padding = vec![0_u8; OF_USER.saturating_sub(of_user)];
-        Some(encoding::base64url(&self.seal(&tab_aad(place, at), &(tab, padding))?))
+        Some(encoding::base64url(&self.seal(&tab_aad(place, at), &(&tab, padding, &tab.extension))?))
     }
 
     /// Opens a tab's cookie; `None` when it is foreign, broken or void.
     pub fn open_tab(&self, place: Place<'_>, at: TabPlace<'_>, cookie: &str, now: UnixMs) -> Option<Tab> {
-        self.open::<Tab>(&tab_aad(place, at), cookie).filter(|tab| now < tab.expires)
+        let ((tab, _padding), extension): ((Tab, Vec<u8>), _) = self.open(&tab_aad(place, at), cookie)?;
+        (now < tab.expires).then_some(Tab { extension, ..tab })
     }
 
     /// The `session_code` of a form: 43 characters that only this browser's tab, at this step, may send.
@@ -224,19 +241,28 @@ impl Sealing {
         Some(self.keys.seal_bytes(aad, &plain))
     }
 
-    fn open<T: for<'de> Deserialize<'de>>(&self, aad: &[u8], text: &str) -> Option<T> {
+    /// Opens a value and the extension behind it, which is empty if a node of format 1 sealed the value.
+    fn open<T: DeserializeOwned, E: DeserializeOwned + Default>(
+        &self,
+        aad: &[u8],
+        text: &str,
+    ) -> Option<(T, E)> {
         if text.len() > MAX_CLIENT_DATA {
             return None;
         }
         let plain = self.keys.open_bytes(aad, &encoding::from_base64url(text)?).ok()?;
-        let sealed: Sealed<T> = postcard::from_bytes(&plain).ok()?;
-        (sealed.version == VERSION).then_some(sealed.value)
+        let (sealed, rest): (Sealed<T>, _) = postcard::take_from_bytes(&plain).ok()?;
+        let extension = if rest.is_empty() { E::default() } else { postcard::from_bytes(rest).ok()? };
+        (sealed.version == VERSION).then_some((sealed.value, extension))
     }
 }
 
 /// Whether a request is small enough for [`Sealing::seal_request`].
 pub fn fits(request: &LoginRequest) -> bool {
-    let size = postcard::serialize_with_flavor(request, postcard::ser_flavors::Size::default());
+    let size = postcard::serialize_with_flavor(
+        &(request, &request.idp_hint),
+        postcard::ser_flavors::Size::default(),
+    );
     size.is_ok_and(|size| size + SEAL <= MAX_CLIENT_DATA / 4 * 3)
 }
 
@@ -319,6 +345,24 @@ mod tests {
         assert_eq!(sealing.open_tab(place, TabPlace { level: Some(1), ..AT }, &cookie, UnixMs(9)), None);
         assert_eq!(sealing.open_tab(place, TabPlace { action: "x", ..AT }, &cookie, UnixMs(9)), None);
         assert_eq!(sealing.open_tab(place, TabPlace { tab_id: "x", ..AT }, &cookie, UnixMs(9)), None);
+    }
+
+    #[test]
+    fn rolling_upgrade_keeps_a_login_in_progress_in_both_directions() {
+        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let place = Place { realm: &realm, client_id: "shop" };
+        let tab = Tab { expires: UnixMs(10), user: Some("alice".into()), ..Tab::default() };
+        let extension = TabExtension { chosen: [("a".into(), "b".into())].into(), has_resets: true };
+        let extended = Tab { extension, ..tab.clone() };
+
+        let old = sealing.seal(&tab_aad(place, AT), &(&tab, vec![0_u8; 3])).expect("small");
+        assert_eq!(sealing.open_tab(place, AT, &encoding::base64url(&old), UnixMs(9)), Some(tab.clone()));
+        let old = sealing.seal(&request_aad(place), &request()).expect("small");
+        assert_eq!(sealing.open_request(place, &encoding::base64url(&old)), Some(request()));
+
+        let new = sealing.seal_tab(place, AT, &extended).expect("small");
+        assert_eq!(sealing.open_tab(place, AT, &new, UnixMs(9)), Some(extended));
+        assert_eq!(sealing.open::<Tab, ()>(&tab_aad(place, AT), &new), Some((tab, ())));
     }
 
     #[test]

@@ -10,7 +10,7 @@ use keyraft_web::Fields;
 
 use crate::{
     arrival::Submitted,
-    journey::{Journey, Next},
+    journey::Journey,
     protocol::Refused,
     required_action::{begin_anew, is_late},
     view,
@@ -59,7 +59,7 @@ async fn take(journey: &mut Journey, form: &Fields) -> Result<Option<Response>, 
     }
     // A page that has outlived its tab's cookie is of no known age.
     let is_ours = journey.tab.shown.is_some() && journey.is_session_code(form.get("code"));
-    if !is_ours || journey.step().await? != Ok(Next::Done) {
+    if !is_ours || !journey.is_done().await? {
         return Ok(None);
     }
     let Some(user) = journey.user.clone() else { return Ok(None) };

@@ -18,17 +18,18 @@ use std::sync::Arc;
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_cluster::session::Kind;
-use keyraft_core::{Core, Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles};
+use keyraft_core::{
+    Core, Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, flows::providers::Authenticator,
+    required_actions::Action,
+};
 use keyraft_crypto::digest;
 use keyraft_model::{Credential, UnixMs, UserId};
 
 use crate::{
     actions,
     auth_session::{Door, FollowedLink, Place, Tab, TabPlace},
-    authenticate::prove,
-    authenticator::Authenticator,
     consent,
-    flow::Refusal,
+    flow::{Completion, Refusal, Step},
     identity::{self, IDENTITY, Identity},
     invitation::{self, Invited},
     login::{Login, TAB},
@@ -55,6 +56,8 @@ pub(crate) struct Journey {
     pub(crate) roles: NamedRoles,
     /// The invitation that the request names, while it is good.
     pub(crate) invited: Option<Invited>,
+    /// The result of the flow, once it has succeeded in this request.
+    pub(crate) completion: Completion,
     /// The attempt at a secret that was right in this request.
     pub(crate) attempt: RightAttempt,
     pub(crate) now: UnixMs,
@@ -85,6 +88,7 @@ impl Journey {
                 credentials: None,
                 roles,
                 invited,
+                completion: Completion::default(),
                 attempt: RightAttempt::default(),
                 now,
             }),
@@ -211,17 +215,22 @@ impl Journey {
         }
         match self.step().await? {
             Err(refusal) => Ok(self.refuse(&refusal).await),
-            Ok(Next::Ask(execution, Authenticator::ResetEmail)) if self.has_read_mail() => {
-                Box::pin(self.pass_mail(&execution)).await
+            // Identity brokering is not built, and the local login must not stand in for it.
+            Ok(Step::Redirect(alias)) => {
+                Ok(self.refuse(&Refusal::NotBuilt(format!("identity-provider-redirector ({alias})"))).await)
             }
-            Ok(Next::Ask(execution, authenticator)) => {
-                if self.request.silent {
-                    return Ok(self.tell(Refused::LoginRequired).await);
+            Ok(Step::Ask(prompt)) => match prompt.authenticator {
+                Authenticator::ChooseUser | Authenticator::ResetEmail if self.has_read_mail() => {
+                    let user = self.user.clone();
+                    self.prove(&prompt.execution, user.as_ref(), "").await?;
+                    Box::pin(self.next()).await
                 }
-                self.page(&execution, authenticator, notice).await
-            }
+                Authenticator::ResetEmail => Ok(self.refuse(&Refusal::NoWay).await),
+                _ if self.request.silent => Ok(self.tell(Refused::LoginRequired).await),
+                _ => self.page(&prompt, notice).await,
+            },
             // Boxed: who is shown a page carries none of it along.
-            Ok(Next::Done) => Box::pin(self.after_flow()).await,
+            Ok(Step::Done(_)) => Box::pin(self.after_flow()).await,
         }
     }
 
@@ -231,17 +240,6 @@ impl Journey {
         self.tab.door == Door::ResetCredentials
             && self.tab.user.is_some()
             && user.user.email.as_ref() == Some(&link.email)
-    }
-
-    /// What the flow asks before its mail was asked behind the link, and is proven: now the link counts.
-    async fn pass_mail(&mut self, execution: &str) -> Result<Response, Error> {
-        let user = self.user.clone();
-        prove(self, execution, user.as_ref(), "").await?;
-        match self.owed() {
-            Ok(owed) => self.tab.owed = owed,
-            Err(refusal) => return Ok(self.refuse(&refusal).await),
-        }
-        self.next().await
     }
 
     async fn after_flow(&mut self) -> Result<Response, Error> {
@@ -264,12 +262,23 @@ impl Journey {
             Ok(Some(action)) => return Ok(self.go_to(action.alias())),
             Ok(None) => {}
         }
-        // Where the flow knows no levels the token says so; here it fell short, even with what was set up.
-        if self.request.demands_level && self.level().is_some_and(|level| Some(level) < self.request.level) {
-            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "acrNotFulfilled")));
-        }
         if let Some(link) = self.tab.link.clone().filter(|link| link.ends_here) {
             return self.end_here(&link).await;
+        }
+        if !self.take_link().await? {
+            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "expiredActionMessage")));
+        }
+        let required = self.required_level();
+        let is_too_weak = Some(self.completion.level.unwrap_or(1)) < required;
+        if self.tab.door != Door::SignIn && (is_too_weak || self.completion.forces_login) {
+            // A reset or registration must not be a way around the step-up of the browser flow.
+            self.enter_new_tab(Door::SignIn);
+            self.tab.attempted.clone_from(&user.user.username);
+            return Box::pin(self.next_saying(Notice::SignInToContinue)).await;
+        }
+        // A browser flow without levels cannot step up. It ends at level 1, and `acr` says so.
+        if self.completion.is_below(required) {
+            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "acrNotFulfilled")));
         }
         if consent::is_due(self, &user).await? {
             if self.request.silent {
@@ -308,15 +317,6 @@ impl Journey {
     }
 }
 
-/// What is next, without borrowing the realm.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Next {
-    /// The execution of that id asks the person.
-    Ask(String, Authenticator),
-    /// The flow is satisfied.
-    Done,
-}
-
 /// The invitation that a request names, if it can be accepted now.
 async fn invited(login: &Login, browser: &Browser, request: &LoginRequest) -> Result<Option<Invited>, Error> {
     let Some(id) = &request.invitation else { return Ok(None) };
@@ -334,6 +334,11 @@ async fn is_still_good(
 ) -> Result<bool, Error> {
     let Some(user) = user else { return Ok(false) };
     let credentials = core.credentials(&browser.realm.realm.id, &user.user.id).await?;
+    // Whoever confirmed the address elsewhere owns the account, and need not be the one who registered it.
+    let awaits_verification = tab.owed.iter().any(|owed| owed == Action::VerifyEmail.alias());
+    if tab.door == Door::Registration && awaits_verification && user.user.email_verified {
+        return Ok(false);
+    }
     Ok(tab.credentials.is_empty() || tab.credentials == fingerprint(&credentials))
 }
 

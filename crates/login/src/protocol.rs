@@ -52,6 +52,9 @@ pub struct LoginRequest {
     pub continuation: Vec<u8>,
     /// The invitation that whoever makes an account accepts with it.
     pub invitation: Option<InvitationId>,
+    /// `kc_idp_hint`, even if it is empty. Sealed behind the other fields, where nodes of format 1 ignore it.
+    #[serde(skip)]
+    pub idp_hint: Option<String>,
 }
 
 /// The surroundings of one request of a browser.
@@ -136,6 +139,12 @@ pub trait Protocol: Send + Sync {
     /// The request of a browser that came to this client by a mailed link, or for a forgotten password, and that the
     /// client did not send: its outcome goes to `page`, else to the person's own account pages.
     fn unasked(&self, browser: &Browser, page: Option<&str>) -> LoginRequest;
+
+    /// The lowest level of authentication that the browser's client accepts.
+    fn minimum_level(&self, browser: &Browser) -> Option<i64>;
+
+    /// The aliases of the organizations that the request names.
+    fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String>;
 
     /// What the events of a login say of the client's request.
     fn told(&self, request: &LoginRequest) -> Told;

@@ -11,7 +11,7 @@ use crate::{
     arrival::{Arrived, Submitted},
     auth_session::Door,
     consent,
-    journey::{Journey, Next},
+    journey::Journey,
     view::{self, Notice},
 };
 
@@ -26,7 +26,7 @@ async fn page(journey: &mut Journey) -> Result<Option<Response>, Error> {
     if is_late(journey) {
         return begin_anew(journey).await;
     }
-    if journey.step().await? != Ok(Next::Done) {
+    if !journey.is_done().await? {
         return Ok(None);
     }
     let Some(user) = journey.user.clone().filter(|user| user.user.enabled) else { return Ok(None) };
@@ -52,7 +52,7 @@ async fn take(journey: &mut Journey, query: &Fields, form: &Fields) -> Result<Op
         return begin_anew(journey).await;
     }
     let is_ours = journey.is_session_code(query.filled("session_code"));
-    if !is_ours || journey.step().await? != Ok(Next::Done) {
+    if !is_ours || !journey.is_done().await? {
         return Ok(None);
     }
     let Some(user) = journey.user.clone().filter(|user| user.user.enabled) else { return Ok(None) };

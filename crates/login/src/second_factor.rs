@@ -4,10 +4,7 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_model::{Flow, UnixMs};
 
-use crate::flow::{
-    Flows, Progress,
-    levels::{self, Levels},
-};
+use crate::flow::{Flows, Progress, levels};
 
 /// The note of a session in which a one-time code was given: a flow without levels leaves no other trace of that.
 const NOTE: &str = "otp-given";
@@ -35,14 +32,12 @@ pub async fn is_out_of_reach(
     if session.and_then(|session| session.notes.get(NOTE)).is_some() {
         return Ok(false);
     }
-    let reached = session.map(levels::reached_in).unwrap_or_default();
-    let levels = Levels { asked: None, reached, now_secs: now.secs() };
-    let flows = Flows::new(&realm.flows, &realm.configs);
+    let (flows, ages) = (Flows::of(realm), levels::ages(session, now));
     let time_to_act = realm.realm.access_code_lifespan_user_action;
     let higher: Vec<&Flow> = realm
         .flows
         .iter()
-        .filter(|flow| !levels::may_remove(flows, flow, "otp", &levels, time_to_act))
+        .filter(|flow| !levels::may_remove(flows, &flow.alias, "otp", &ages, time_to_act))
         .collect();
     if higher.is_empty() {
         return Ok(false);

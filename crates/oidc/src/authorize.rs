@@ -225,6 +225,7 @@ async fn prepare(
         scopes: scopes.ids(),
         continuation: continuation.to_bytes()?,
         invitation: None,
+        idp_hint: params.get("kc_idp_hint").map(str::to_owned),
     };
     Ok((client, login, door))
 }

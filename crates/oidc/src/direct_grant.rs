@@ -5,35 +5,61 @@ use std::sync::Arc;
 use keyraft_cluster::session::Notes;
 use keyraft_core::user_profile::{Change, Editor};
 use keyraft_core::{
-    Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, policies::password::PasswordPolicy,
-    proof::Proof, required_actions::Action, user_profile,
+    Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, flows::providers::Authenticator,
+    policies::password::PasswordPolicy, proof::Proof, required_actions::Action, user_profile,
 };
 use keyraft_crypto::Secret;
-use keyraft_login::authenticator::{Authenticator, Condition};
-use keyraft_login::conditions::Circumstances;
-use keyraft_login::flow::{
-    self, Facts, Flows, Progress, Refusal, Step,
-    levels::{self, Levels},
+use keyraft_login::authenticators::{
+    organization,
+    session_limits::{LimitedLogin, SessionLimits},
 };
+use keyraft_login::flow::{self, Completion, Facts, Flows, Progress, Refusal, Step};
 use keyraft_login::second_factor;
-use keyraft_model::{AuthenticatorConfig, Credential};
+use keyraft_model::Credential;
 
 use crate::{
-    acr,
+    acr, backchannel,
     grants::{GrantError, Redemption},
     tokens::GrantedScopes,
 };
 
-/// A flow that asks more often than this asks in a circle.
-const MAX_STEPS: usize = 16;
-
 /// Who presented the credentials, and how well he proved it.
 pub(crate) struct Proven {
     pub(crate) user: Arc<UserRecord>,
-    /// The level of authentication; 1 where the client asks for none, or the flow knows none.
+    /// The level of authentication; 1 if the flow has no levels.
     pub(crate) level: i64,
     /// What the session notes of it.
     pub(crate) notes: Notes,
+    session_limits: Vec<SessionLimits>,
+}
+
+impl Proven {
+    fn limited<'a>(&'a self, request: &Redemption<'a>) -> LimitedLogin<'a> {
+        LimitedLogin {
+            limits: &self.session_limits,
+            realm: &request.asked.realm.realm.id,
+            user: &self.user.user.id,
+            client: &request.client.client.id,
+            joined: None,
+        }
+    }
+
+    /// Ends the sessions that `user-session-limits` gives up for the new session `sid`.
+    pub(crate) async fn end_displaced_sessions(
+        &self,
+        request: &Redemption<'_>,
+        sid: &str,
+    ) -> Result<(), Error> {
+        let (login, core, asked) = (self.limited(request), &request.oidc.core, request.asked);
+        let displaced = login.displaced(core, sid).await?;
+        if !displaced.is_empty() {
+            Box::pin(backchannel::end_several(core, (&asked.realm, &asked.issuer), &displaced)).await?;
+        }
+        for (sid, _) in &displaced {
+            core.events.emit(&login.logout_event(sid, &request.client.client.client_id, asked.ip()));
+        }
+        Ok(())
+    }
 }
 
 /// Finds out who presents these credentials, by the flow of the client or the realm. The last attempt that was right is
@@ -49,29 +75,38 @@ pub(crate) async fn authenticate(
     let realm = &request.asked.realm;
     let roles = request.oidc.core.roles_of_conditions(realm).await?;
     // Else this grant would be the way around the second factor that the client's minimum stands for.
-    let levels = Levels { asked: acr::minimum(&realm.realm, &request.client.client), ..Levels::default() };
+    let level = acr::minimum(&realm.realm, &request.client.client);
     let mut walk =
-        Walk { request, roles, levels, attempt, person: Person::default(), progress: Progress::default() };
-    let flows = Flows::new(&realm.flows, &realm.configs);
-    let alias = flow_alias(&request, flows);
-    for _ in 0..MAX_STEPS {
-        let step =
-            flow::next(flows, alias, &walk.progress, &walk).map_err(|refusal| refused(&refusal, alias))?;
-        match step {
-            Step::Done => {
-                let level =
-                    walk.levels.asked.and_then(|_| levels::reached(flows, alias, &walk.progress, &walk));
-                let notes = second_factor::note(&walk.progress).into_iter().collect();
-                return Ok(Proven { notes, level: level.unwrap_or(1), user: walk.finish().await? });
+        Walk { request, roles, level, attempt, person: Person::default(), progress: Progress::default() };
+    let alias = flow_alias(&request, Flows::of(realm));
+    // Each turn answers another execution, so the loop ends.
+    let completion = loop {
+        match walk.step(alias).map_err(|refusal| refused(&refusal, alias))? {
+            Step::Done(completion) => break completion,
+            Step::Redirect(_) => {
+                return Err(GrantError::StepNotBuilt("identity-provider-redirector".to_owned()));
             }
-            Step::Ask(execution, authenticator) => {
-                let id = execution.id.clone();
-                let kind = walk.ask(authenticator).await?;
-                walk.progress.proven.insert(id, kind.to_owned());
+            Step::Ask(prompt) => {
+                let kind = walk.ask(prompt.authenticator).await?;
+                walk.progress.proven.insert(prompt.execution, kind.to_owned());
             }
         }
+    };
+    let notes = second_factor::note(&walk.progress).into_iter().collect();
+    let user = walk.finish(&completion).await?;
+    if completion.requires_membership {
+        organization::check_membership(realm, &user, &[]).map_err(|refusal| refused(&refusal, alias))?;
     }
-    Err(GrantError::Credentials)
+    let proven = Proven {
+        user,
+        notes,
+        level: completion.level.unwrap_or(1),
+        session_limits: completion.session_limits,
+    };
+    match proven.limited(&request).refusal(&request.oidc.core).await? {
+        Some(refusal) => Err(refused(&refusal, alias)),
+        None => Ok(proven),
+    }
 }
 
 /// The flow of the client's own, else the realm's. A client's that is gone is named all the same, and refuses: the
@@ -89,10 +124,11 @@ fn refused(refusal: &Refusal, flow: &str) -> GrantError {
     if let Refusal::Broken(_) = refusal {
         return Error::Internal(format!("the direct-grant flow {flow:?} is missing or broken")).into();
     }
-    tracing::warn!(%refusal, flow, "the direct-grant flow refuses everybody");
     if let Refusal::NotBuilt(name) = refusal {
+        tracing::warn!(%refusal, flow, "the direct grant flow has a step that is not built");
         GrantError::StepNotBuilt(name.clone())
     } else {
+        tracing::debug!(%refusal, flow, "the direct grant flow refused the request");
         GrantError::Credentials
     }
 }
@@ -113,13 +149,33 @@ struct Walk<'a> {
     request: Redemption<'a>,
     /// The roles that conditions of the realm's flows name.
     roles: NamedRoles,
-    levels: Levels,
+    /// The client's minimum level of authentication.
+    level: Option<i64>,
     attempt: &'a mut RightAttempt,
     person: Person,
     progress: Progress,
 }
 
 impl Walk<'_> {
+    fn step(&self, alias: &str) -> Result<Step, Refusal> {
+        // A scope that the client may not have was refused before.
+        let asked = self.request.requested_scopes();
+        let scopes: Vec<&str> =
+            asked.iter().flat_map(GrantedScopes::iter).map(|scope| scope.name.as_str()).collect();
+        let credentials: Vec<&str> = self.person.credentials.iter().map(|held| held.kind.as_str()).collect();
+        let (realm, user) = (&*self.request.asked.realm, self.person.user.as_deref());
+        let facts = Facts {
+            user,
+            credentials: &credentials,
+            roles: &self.roles.held_by(realm, user),
+            scopes: &scopes,
+            level: self.level,
+            is_interactive: false,
+            ..Facts::anonymous(realm)
+        };
+        flow::next(alias, &self.progress, &facts)
+    }
+
     /// Looks at what the request brings for one step; the kind of credential that it was.
     async fn ask(&mut self, authenticator: Authenticator) -> Result<&'static str, GrantError> {
         if authenticator != Authenticator::DirectOtp {
@@ -197,10 +253,13 @@ impl Walk<'_> {
         }
     }
 
-    async fn finish(self) -> Result<Arc<UserRecord>, GrantError> {
+    async fn finish(self, completion: &Completion) -> Result<Arc<UserRecord>, GrantError> {
         let user = self.person.user.ok_or(GrantError::Credentials)?;
         if !user.user.enabled {
             return Err(GrantError::AccountDisabled);
+        }
+        if completion.is_below(self.level) {
+            return Err(GrantError::Credentials);
         }
         if let Some(alias) = user.user.required_actions.iter().find(|alias| Action::parse(alias).is_none()) {
             return Err(GrantError::ActionNotBuilt(alias.clone()));
@@ -209,7 +268,8 @@ impl Walk<'_> {
         let has_expired = policy.expires_after_days().is_some()
             && policy
                 .has_expired(&self.person.credentials, self.request.oidc.core.sessions.view().await?.now());
-        if is_incomplete(&self.request, &user, has_expired) {
+        let needs_page = !completion.enrolments.is_empty() || !completion.resets.is_empty();
+        if needs_page || is_incomplete(&self.request, &user, has_expired) {
             return Err(GrantError::AccountIncomplete);
         }
         Ok(user)
@@ -241,36 +301,4 @@ fn has_faults(request: &Redemption<'_>, user: &UserRecord) -> bool {
         scopes: &scopes.unwrap_or_else(|_| Vec::new()),
     };
     realm.profile().check(&change).is_err()
-}
-
-impl Facts for Walk<'_> {
-    fn is_user_known(&self) -> bool {
-        !self.progress.proven.is_empty()
-    }
-
-    fn has_credential(&self, kind: &str) -> bool {
-        self.person.credentials.iter().any(|credential| credential.kind == kind)
-    }
-
-    fn levels(&self) -> &Levels {
-        &self.levels
-    }
-
-    fn is_passively_proven(&self, _: Authenticator) -> bool {
-        false
-    }
-
-    fn holds(
-        &self,
-        condition: Condition,
-        config: Option<&AuthenticatorConfig>,
-        progress: &Progress,
-    ) -> Result<bool, Refusal> {
-        // A scope that the client may not have was refused before.
-        let asked = self.request.requested_scopes();
-        let scopes: Vec<&str> =
-            asked.iter().flat_map(GrantedScopes::iter).map(|scope| scope.name.as_str()).collect();
-        let (realm, user) = (&self.request.asked.realm, self.person.user.as_deref());
-        Circumstances { realm, roles: &self.roles, user, scopes: &scopes }.hold(condition, config, progress)
-    }
 }

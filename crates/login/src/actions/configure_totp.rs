@@ -96,6 +96,10 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
         journey.core().take_otp_step(&realm, user, &credential, &otp, matched).await?;
     }
     journey.core().add_credential(&realm, &user.user.id, &credential).await?;
+    let replaced = journey.credentials.iter().flatten().filter(|held| held.kind == "otp");
+    for old in replaced.filter(|_| journey.completion.replaces_otp) {
+        journey.core().delete_credential(&realm, &user.user.id, &old.id).await?;
+    }
     journey.credential_event("UPDATE_TOTP", None, &TOLD);
     if form.has("logout-sessions") {
         end_others(journey, user).await?;

@@ -1,195 +1,142 @@
-//! Levels of authentication: through which parts of a flow a request is led (Keycloak's step-up authentication).
+//! Tracks levels of authentication (Keycloak's step-up authentication).
 //!
-//! A sub-flow with `conditional-level-of-authentication` reaches its level when it succeeds, and the session notes
-//! when. Until that is too old the level stands, and the sub-flow is passed over.
+//! A sub-flow with `conditional-level-of-authentication` reaches its level when it succeeds, and the session notes the
+//! time. The sub-flow is skipped in later logins until that is older than the condition's maximum age.
 
 use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
-use keyraft_model::{AuthenticatorConfig, Execution, Flow};
+use keyraft_core::flows::providers::{Condition, Config};
+use keyraft_model::UnixMs;
 
-use super::{Facts, Flows, MAX_DEPTH, Progress, Walk, credential_of, sorted};
-use crate::authenticator::Condition;
+use super::{
+    Flows,
+    tree::{Node, NodeId, ROOT, Tree},
+};
 
-/// The note of a session that says which levels of authentication it has reached, and when: Keycloak's name.
+/// The session note that maps each level to the time at which it was reached. The name is Keycloak's.
 pub(crate) const NOTE: &str = "loa-map";
 
-/// The levels that a session has reached, and when, in seconds since 1970.
-pub fn reached_in(session: &UserSession) -> BTreeMap<i64, i64> {
+/// The maximum age that the option of Keycloak 17, `loa-store-in-user-session`, stands for.
+const LEGACY_MAX_AGE_SECS: i64 = 36_000;
+
+/// The levels that a session has reached, each with its time in seconds since 1970.
+pub(crate) fn reached_in(session: &UserSession) -> BTreeMap<i64, i64> {
     session.notes.get(NOTE).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
 }
 
-/// What a login knows of levels when it begins.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Levels {
-    /// The level that is asked for.
-    pub asked: Option<i64>,
-    /// Levels that the live session has reached, and when, in seconds since 1970. Empty where a fresh proof is asked
-    /// for: then nothing counts that was proven before.
-    pub reached: BTreeMap<i64, i64>,
-    /// The present, in the same seconds.
-    pub now_secs: i64,
+/// The levels that a session has reached, each with its age in seconds.
+pub fn ages(session: Option<&UserSession>, now: UnixMs) -> BTreeMap<i64, i64> {
+    let reached = session.map(reached_in).unwrap_or_default();
+    reached.into_iter().map(|(level, at)| (level, now.secs().saturating_sub(at))).collect()
 }
 
-/// Somebody who has reached nothing and asks for nothing.
-pub(super) static NONE: Levels = Levels { asked: None, reached: BTreeMap::new(), now_secs: 0 };
-
-/// The level of one condition.
+/// The configuration of one level condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Level {
-    number: i64,
+pub(crate) struct Level {
+    pub(crate) number: i64,
+    /// 0: the level counts only for the login that reached it.
     max_age_secs: i64,
 }
 
 impl Level {
-    fn of(config: Option<&AuthenticatorConfig>) -> Self {
-        let number = |name: &str| config.and_then(|config| config.config.get(name)?.parse().ok());
+    pub(crate) fn of(config: Config<'_>) -> Self {
+        let number = |key| config.get(key).and_then(|text| text.parse().ok());
+        let legacy = if config.flag("loa-store-in-user-session") { LEGACY_MAX_AGE_SECS } else { 0 };
         Self {
             number: number("loa-condition-level").unwrap_or(1),
-            // Where nobody says how long a level stands, it stands for the login that reached it alone.
-            max_age_secs: number("loa-max-age").unwrap_or(0),
+            max_age_secs: number("loa-max-age").unwrap_or(legacy),
         }
     }
-}
 
-impl Levels {
-    fn stands(&self, level: Level) -> bool {
-        self.reached.get(&level.number).is_some_and(|since| self.now_secs <= since + level.max_age_secs)
-    }
-
-    fn is_asked(&self, level: Level) -> bool {
-        self.asked.is_some_and(|asked| asked >= level.number)
-    }
-
-    /// The level that a session stands at by itself: none where it has reached none, 0 where the lowest is too old.
-    /// One that stands above one that does not counts for nothing, as in Keycloak.
-    fn standing(&self, known: &[Level]) -> Option<i64> {
-        let of_number = |number: i64| known.iter().find(|level| level.number == number);
-        let standing =
-            self.reached.keys().take_while(|number| of_number(**number).is_some_and(|l| self.stands(*l)));
-        (!self.reached.is_empty()).then(|| standing.max().copied().unwrap_or(0))
+    /// Whether a session with these level ages still has this level.
+    pub(crate) fn is_valid(self, ages: &BTreeMap<i64, i64>) -> bool {
+        self.max_age_secs > 0 && ages.get(&self.number).is_some_and(|age| *age <= self.max_age_secs)
     }
 }
 
-/// Whether a live session's level is enough for what is asked.
-pub fn is_session_enough(flows: Flows<'_>, alias: &str, levels: &Levels) -> bool {
-    let known = flows.find_by_alias(alias).map(|flow| known(flows, flow, 0)).unwrap_or_default();
-    levels.asked.is_none_or(|asked| levels.standing(&known).is_some_and(|standing| standing >= asked))
+/// The level of a login in progress.
+#[derive(Debug, Default)]
+pub(crate) struct LevelState {
+    /// The level as Keycloak counts it, which decides which sub-flows run.
+    pub(crate) current: Option<i64>,
+    /// The highest level that a verified credential or the session backs.
+    pub(crate) proven: Option<i64>,
 }
 
-/// The levels that somebody reached in this login: those of the sub-flows in which he proved something.
-pub fn newly_reached(flows: Flows<'_>, alias: &str, progress: &Progress) -> Vec<i64> {
-    let Some(top) = flows.find_by_alias(alias) else { return Vec::new() };
-    Walk { flows, top, progress, facts: &super::Stranger }.passed(top, 0)
+impl LevelState {
+    /// The level for the tokens; `None` if the flow has no levels. Outside every level, single sign-on is level 0 and
+    /// any other login is level 1.
+    pub(super) fn result(&self, tree: &Tree<'_>, is_single_sign_on: bool) -> Option<i64> {
+        let plain = i64::from(!is_single_sign_on);
+        let backed = self.proven.unwrap_or(0).max(plain);
+        all(tree).next().map(|_| self.current.map_or(plain, |current| current.min(backed)))
+    }
 }
 
-/// The level that a login has come to; none where its flow knows no levels.
-pub fn reached(flows: Flows<'_>, alias: &str, progress: &Progress, facts: &dyn Facts) -> Option<i64> {
-    let known = known(flows, flows.find_by_alias(alias)?, 0);
-    let levels = facts.levels();
-    let kept = known.iter().filter(|level| levels.is_asked(**level) && levels.stands(**level));
-    let passed = newly_reached(flows, alias, progress);
-    kept.map(|level| level.number).chain(passed).chain(levels.standing(&known)).max()
+/// The level that a session has by itself: `None` if it has reached none, 0 if the lowest has expired. As in Keycloak,
+/// a level above an expired one does not count.
+pub(crate) fn of_session(tree: &Tree<'_>, ages: &BTreeMap<i64, i64>) -> Option<i64> {
+    let level = |number: i64| all(tree).find(|level| level.number == number);
+    // Keycloak does not note a level whose maximum age is 0.
+    let mut noted = ages.keys().filter(|number| level(**number).is_none_or(|level| level.max_age_secs > 0));
+    noted.clone().next()?;
+    let is_valid = |number: &&i64| level(**number).is_some_and(|level| level.is_valid(ages));
+    Some(noted.by_ref().take_while(is_valid).last().copied().unwrap_or(0))
 }
 
-/// The level that somebody must have reached before he adds a credential of that kind.
+/// The level that a user needs before adding a credential of type `kind`.
 ///
-/// It is the highest of those that he holds
-/// a credential for, up to the one that the new credential would reach. Else a password would be enough to make the
-/// second factor (CVE-2023-3597).
-pub fn to_set_up(flows: Flows<'_>, alias: &str, kind: &str, facts: &dyn Facts) -> Option<i64> {
-    let checked = credentials(flows, flows.find_by_alias(alias)?, None, 0);
-    let gained = checked.iter().filter(|(_, checked)| *checked == kind).map(|(level, _)| *level).max()?;
-    let held = checked.iter().filter(|(level, kind)| *level <= gained && facts.has_credential(kind));
-    held.map(|(level, _)| *level).max()
+/// It is the highest level for which they hold a credential, up to the one that the new credential would reach.
+/// Otherwise a password would be enough to enrol the second factor (CVE-2023-3597).
+pub(crate) fn to_set_up(flows: Flows<'_>, alias: &str, kind: &str, held: &[&str]) -> Option<i64> {
+    let tree = Tree::build(flows, alias).ok()?;
+    let gained = guarded_by(&tree, kind)?;
+    held.iter().flat_map(|kind| levels_of_credential(&tree, kind)).filter(|level| *level <= gained).max()
 }
 
-/// Whether a session stands high enough to remove a credential of that kind.
+/// Whether a session with these level ages may remove a credential of type `kind`.
 ///
-/// It takes the level that the credential guards: else a password would be enough to remove the second factor and
-/// set up another. A level counts for `at_least_secs`, since one that stands for a single login is over at once.
-pub fn may_remove(flows: Flows<'_>, flow: &Flow, kind: &str, levels: &Levels, at_least_secs: i64) -> bool {
-    let checked = credentials(flows, flow, None, 0);
-    let guarded = checked.iter().filter(|(_, checked)| *checked == kind).map(|(level, _)| *level).max();
-    let Some(guarded) = guarded else { return true };
-    let mut enough = known(flows, flow, 0).into_iter().filter(|level| level.number >= guarded);
-    enough.any(|level| levels.stands(Level { max_age_secs: level.max_age_secs.max(at_least_secs), ..level }))
+/// That takes the level which the credential guards; otherwise a password would be enough to replace the second
+/// factor. A level counts for at least `grace_secs`, because one with a maximum age of 0 expires at once.
+pub fn may_remove(
+    flows: Flows<'_>,
+    alias: &str,
+    kind: &str,
+    ages: &BTreeMap<i64, i64>,
+    grace_secs: i64,
+) -> bool {
+    // A flow that cannot be built lets nobody in, so it has no level to protect.
+    let Ok(tree) = Tree::build(flows, alias) else { return true };
+    guarded_by(&tree, kind).is_none_or(|guarded| {
+        let with_grace = |level: Level| Level { max_age_secs: level.max_age_secs.max(grace_secs), ..level };
+        all(&tree).any(|level| level.number >= guarded && with_grace(level).is_valid(ages))
+    })
 }
 
-/// The kinds of credential that a flow checks, each with the level that it is checked for.
-fn credentials(flows: Flows<'_>, flow: &Flow, around: Option<i64>, depth: usize) -> Vec<(i64, &'static str)> {
-    let level = level_of(flows, flow).or(around);
-    let mut found = Vec::new();
-    for execution in sorted(flow).filter(|_| depth <= MAX_DEPTH) {
-        match execution.flow.as_ref().and_then(|id| flows.find(id)) {
-            Some(below) => found.extend(credentials(flows, below, level, depth + 1)),
-            None => found.extend(level.zip(execution.authenticator.as_deref().and_then(credential_of))),
-        }
-    }
-    found
+fn guarded_by(tree: &Tree<'_>, kind: &str) -> Option<i64> {
+    levels_of_credential(tree, kind).max()
 }
 
-fn level_of(flows: Flows<'_>, flow: &Flow) -> Option<i64> {
-    sorted(flow).find(|inner| is_level(inner)).map(|inner| Level::of(flows.config(inner)).number)
+/// The levels of the sub-flows that check a credential of type `kind`.
+fn levels_of_credential(tree: &Tree<'_>, kind: &str) -> impl Iterator<Item = i64> {
+    let checks =
+        move |node: &&Node<'_>| node.provider.is_some_and(|provider| provider.credential == Some(kind));
+    tree.nodes.iter().filter(checks).filter_map(|node| enclosing(tree, node.parent))
 }
 
-/// The levels that a flow knows.
-fn known(flows: Flows<'_>, flow: &Flow, depth: usize) -> Vec<Level> {
-    let mut found = Vec::new();
-    for execution in sorted(flow).filter(|_| depth <= MAX_DEPTH) {
-        if is_level(execution) {
-            found.push(Level::of(flows.config(execution)));
-        } else if let Some(below) = execution.flow.as_ref().and_then(|id| flows.find(id)) {
-            found.extend(known(flows, below, depth + 1));
-        }
-    }
-    found
+/// The level of a sub-flow, or of the nearest one around it that has a level.
+fn enclosing(tree: &Tree<'_>, flow: NodeId) -> Option<i64> {
+    let node = &tree.nodes[flow];
+    let own = of_flow(tree, node).next().map(|level| level.number);
+    own.or_else(|| (flow != ROOT).then(|| enclosing(tree, node.parent))?)
 }
 
-fn is_level(execution: &Execution) -> bool {
-    let condition = execution.authenticator.as_deref().and_then(Condition::parse);
-    execution.flow.is_none() && condition == Some(Condition::LevelOfAuthentication)
+fn of_flow(tree: &Tree<'_>, flow: &Node<'_>) -> impl Iterator<Item = Level> {
+    let conditions = flow.conditions.iter().filter(|(_, condition)| *condition == Condition::Level);
+    conditions.map(|(id, _)| Level::of(tree.nodes[*id].config))
 }
 
-impl<'a> Walk<'a, '_> {
-    /// Whether the sub-flow of a level is to be gone through. The first one is, whatever is asked, by everybody who
-    /// has reached nothing: somewhere a login has to begin.
-    pub(super) fn is_level_due(&self, condition: &Execution) -> bool {
-        let (level, levels) = (Level::of(self.flows.config(condition)), self.facts.levels());
-        let mut passed = Vec::new();
-        let begins = levels.reached.is_empty() && {
-            self.pass_until(self.top, condition, 0, &mut passed);
-            passed.is_empty()
-        };
-        begins || (levels.is_asked(level) && !levels.stands(level))
-    }
-
-    /// Collects the levels of the sub-flows that were gone through before `until`; says whether that was met.
-    fn pass_until(&self, flow: &'a Flow, until: &Execution, depth: usize, passed: &mut Vec<i64>) -> bool {
-        for execution in sorted(flow).filter(|_| depth <= MAX_DEPTH) {
-            if execution.id == until.id {
-                return true;
-            }
-            let Some(below) = execution.flow.as_ref().and_then(|id| self.flows.find(id)) else { continue };
-            if self.pass_until(below, until, depth + 1, passed) {
-                return true;
-            }
-            if self.is_proven(execution, depth) {
-                passed.extend(level_of(self.flows, below));
-            }
-        }
-        false
-    }
-
-    fn passed(&self, flow: &'a Flow, depth: usize) -> Vec<i64> {
-        let mut levels = Vec::new();
-        for execution in sorted(flow).filter(|_| depth <= MAX_DEPTH) {
-            let below = execution.flow.as_ref().and_then(|id| self.flows.find(id));
-            if let Some(below) = below.filter(|_| self.is_proven(execution, depth)) {
-                levels.extend(level_of(self.flows, below));
-                levels.extend(self.passed(below, depth + 1));
-            }
-        }
-        levels
-    }
+fn all(tree: &Tree<'_>) -> impl Iterator<Item = Level> {
+    tree.nodes.iter().flat_map(|flow| of_flow(tree, flow))
 }

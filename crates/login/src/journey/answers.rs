@@ -8,8 +8,8 @@ use keyraft_web::page::redirect;
 use super::Journey;
 use crate::{
     auth_session::Door,
-    authenticator::Authenticator,
-    flow::Refusal,
+    authenticators,
+    flow::{Prompt, Refusal},
     protocol::Refused,
     view::{self, Notice},
 };
@@ -23,15 +23,10 @@ impl Journey {
     }
 
     /// The page of an execution that asks the person.
-    pub(crate) async fn page(
-        &mut self,
-        execution: &str,
-        authenticator: Authenticator,
-        notice: Notice,
-    ) -> Result<Response, Error> {
+    pub(crate) async fn page(&mut self, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
         self.load_credentials().await?;
         self.keep_tab();
-        let response = view::ask(self, execution, authenticator, &notice);
+        let response = authenticators::challenge(self, prompt, &notice);
         Ok(self.with_cookies(response))
     }
 
@@ -65,27 +60,32 @@ impl Journey {
 
     /// A flow that cannot go on: a page, and an event that names what it could not run.
     pub(crate) async fn refuse(&self, refusal: &Refusal) -> Response {
-        if self.request.silent && matches!(refusal, Refusal::NoWay) {
+        if self.request.silent && !matches!(refusal, Refusal::Broken(_)) {
             return self.tell(Refused::LoginRequired).await;
         }
         let error = match refusal {
             Refusal::NotBuilt(_) => "authenticator_not_supported",
-            Refusal::Denied => "access_denied",
+            Refusal::Denied(_) => "access_denied",
+            Refusal::NotMember(_) | Refusal::TooManySessions(_) => "generic_authentication_error",
             Refusal::NotConfigured(_) => "credential_setup_required",
-            Refusal::NoWay => "invalid_user_credentials",
+            Refusal::NoWay | Refusal::NoCredential => "invalid_user_credentials",
             Refusal::Broken(_) => "invalid_flow",
         };
         self.event("LOGIN_ERROR", Some(error), &[("reason", &refusal.to_string())]);
-        let key = match refusal {
+        let page = |status, key: &str| view::error(self, status, key);
+        self.with_cookies(match refusal {
             // Setting the credential up would be a step of its own, which is not there either.
-            Refusal::NotBuilt(name) | Refusal::NotConfigured(name) => {
-                return self.with_cookies(view::step_not_available(self, name));
+            Refusal::NotBuilt(name) | Refusal::NotConfigured(name) => view::step_not_available(self, name),
+            Refusal::Denied(message) => {
+                page(StatusCode::UNAUTHORIZED, message.as_deref().unwrap_or("accessDenied"))
             }
-            Refusal::Denied => "accessDenied",
-            Refusal::NoWay => "invalidUserMessage",
-            Refusal::Broken(_) => "internalServerError",
-        };
-        self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, key))
+            Refusal::NotMember(organization) => view::not_member(self, organization.as_deref()),
+            Refusal::TooManySessions(message) => {
+                page(StatusCode::FORBIDDEN, message.as_deref().unwrap_or("sessionLimitExceeded"))
+            }
+            Refusal::NoWay | Refusal::NoCredential => page(StatusCode::BAD_REQUEST, "invalidUserMessage"),
+            Refusal::Broken(_) => page(StatusCode::BAD_REQUEST, "internalServerError"),
+        })
     }
 
     /// The address of one of the login's own endpoints, with what continues this login.

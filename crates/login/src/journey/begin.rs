@@ -2,13 +2,13 @@
 
 use axum::response::Response;
 use http::StatusCode;
+use keyraft_core::flows::providers::Authenticator;
 use keyraft_web::page::redirect;
 
 use super::Journey;
 use crate::{
     auth_session::{self, Door, Tab},
-    authenticator::Authenticator,
-    flow::{self, Flows},
+    flow::{self, Facts, Progress, Step},
     login::{BROWSER, Login},
     protocol::{Browser, LoginRequest},
     view,
@@ -87,12 +87,11 @@ impl Journey {
     /// Whether a link to another door leads anywhere: the realm opens it, and its flow can be begun here.
     pub(crate) fn offers(&self, door: Door) -> bool {
         let realm = &self.browser.realm;
-        let flows = Flows::new(&realm.flows, &realm.configs);
         let (is_open, alias, first) = match door {
             Door::ResetCredentials => (
                 realm.realm.reset_password_allowed,
                 &realm.realm.reset_credentials_flow,
-                Authenticator::ResetChooseUser,
+                Authenticator::ChooseUser,
             ),
             Door::Registration => (
                 realm.realm.registration_allowed || self.invited.is_some(),
@@ -101,6 +100,7 @@ impl Journey {
             ),
             Door::SignIn | Door::Link => return false,
         };
-        is_open && flow::first_asked(flows, alias) == Some(first)
+        let step = || flow::next(alias, &Progress::default(), &Facts::anonymous(realm));
+        is_open && matches!(step(), Ok(Step::Ask(prompt)) if prompt.authenticator == first)
     }
 }

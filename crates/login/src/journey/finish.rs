@@ -29,7 +29,7 @@ impl Journey {
         let finished = Finished {
             auth_time: if is_fresh { self.now } else { facts::auth_time(self) },
             is_fresh,
-            level: self.level(),
+            level: self.completion.level,
             action_status: self.action_status(),
             user: Arc::clone(&user),
         };
@@ -62,6 +62,7 @@ impl Journey {
         };
         match started {
             Started::Started { session, now } => {
+                self.end_displaced_sessions(&user, &session.sid).await?;
                 self.sign_in(&session, &user.user.username, now).await?;
                 let granted = Granted { session: &session, secret: &secret, now, has_device };
                 let protocol = Arc::clone(&self.login.parts().protocol);
@@ -76,6 +77,20 @@ impl Journey {
                 Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "expiredCodeMessage")))
             }
         }
+    }
+
+    /// Ends the sessions that `user-session-limits` gives up for the session `sid`.
+    async fn end_displaced_sessions(&self, user: &UserRecord, sid: &str) -> Result<(), Error> {
+        let login = self.limited(user);
+        let displaced = login.displaced(self.core(), sid).await?;
+        if !displaced.is_empty() {
+            self.login.parts().protocol.end(&self.browser, &displaced).await?;
+        }
+        for (sid, _) in &displaced {
+            let ip = self.browser.origin.client_ip.to_string();
+            self.core().events.emit(&login.logout_event(sid, &self.request.client_id, ip));
+        }
+        Ok(())
     }
 
     /// The event of a login that ended well.

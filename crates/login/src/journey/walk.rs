@@ -1,69 +1,113 @@
-//! Where the realm's flow stands, and what it leaves to be done.
+//! Runs the flow interpreter for a browser, and records the user's answers.
 
-use keyraft_core::Error;
+use std::sync::Arc;
 
-use super::{Journey, Next, facts};
+use keyraft_core::{
+    Error, UserRecord,
+    flows::providers::{self, Authenticator},
+};
+use keyraft_model::FlowId;
+
+use super::{Journey, fingerprint};
 use crate::{
-    auth_session::Door,
-    authenticate::prove,
-    authenticator::Authenticator,
-    flow::{self, Flows, Refusal, Step, levels},
+    auth_session::{self, Door},
+    authenticators::{self, organization, session_limits::LimitedLogin},
+    flow::{Completion, Refusal, Step, levels},
 };
 
+/// The credentials that an unknown username is assumed to have, tried in this order until the flow asks for one.
+const ASSUMED: [&[&str]; 2] = [&["password"], &["password", "otp"]];
+
 impl Journey {
-    /// Where the flow stands.
-    pub(crate) async fn step(&mut self) -> Result<Result<Next, Refusal>, Error> {
+    /// The flow's next step. If the flow has succeeded, [`Journey::completion`] is set too.
+    pub(crate) async fn step(&mut self) -> Result<Result<Step, Refusal>, Error> {
         if self.tab.door == Door::Link {
-            return Ok(Ok(Next::Done));
-        }
-        let alias = self.flow_alias();
-        // Most logins never ask which credentials the person holds; they are read when one does.
-        let walked = self.walk(&alias);
-        if !walked.1 {
-            return Ok(walked.0);
+            return Ok(Ok(Step::Done(Completion::default())));
         }
         self.load_credentials().await?;
-        Ok(self.walk(&alias).0)
-    }
-
-    fn walk(&self, alias: &str) -> (Result<Next, Refusal>, bool) {
-        let facts = facts::PersonFacts::new(self);
-        let flows = Flows::new(&self.browser.realm.flows, &self.browser.realm.configs);
-        let progress = self.tab.progress();
-        let mut next = flow::next(flows, alias, &progress, &facts);
-        // A name that nobody has must not be turned away where others are asked for a code.
-        if self.tab.door == Door::SignIn && self.user.is_none() && !matches!(next, Ok(Step::Ask(..))) {
-            next = flow::next(flows, alias, &progress, &facts::PersonFacts::feigning_codes(self));
+        match self.interpret_discreetly() {
+            Ok(Step::Ask(prompt)) if !authenticators::is_answerable(prompt.authenticator, self.tab.door) => {
+                Ok(Err(Refusal::NotBuilt(providers::id_of(prompt.authenticator).to_owned())))
+            }
+            Ok(Step::Done(completion)) => {
+                self.completion = completion.clone();
+                self.note_resets();
+                Ok(self.refusal_of_user().await?.map_or(Ok(Step::Done(completion)), Err))
+            }
+            other => Ok(other),
         }
-        let next = next.map(|step| match step {
-            Step::Ask(execution, authenticator) => Next::Ask(execution.id.to_string(), authenticator),
-            Step::Done => Next::Done,
-        });
-        (next, facts.missed_credentials())
     }
 
-    /// The level of authentication that this login has come to; none where its flow knows no levels.
-    pub(crate) fn level(&self) -> Option<i64> {
-        let facts = facts::PersonFacts::new(self);
-        let flows = Flows::new(&self.browser.realm.flows, &self.browser.realm.configs);
-        levels::reached(flows, &self.flow_alias(), &self.tab.progress(), &facts)
+    /// Whether the flow has succeeded.
+    pub(crate) async fn is_done(&mut self) -> Result<bool, Error> {
+        Ok(matches!(self.step().await?, Ok(Step::Done(_))))
     }
 
-    /// The levels that the session has reached after this login, and when each, as its note says it; none where
-    /// this login reached none.
+    /// Prevents user enumeration: someone who has only typed a username is asked for a credential even if the account
+    /// does not exist or lacks that credential. Every answer to such a page is wrong.
+    fn interpret_discreetly(&self) -> Result<Step, Refusal> {
+        let held: Vec<&str> = self.credentials.iter().flatten().map(|held| held.kind.as_str()).collect();
+        let step = self.interpret(&held);
+        let would_reveal = self.user.is_none()
+            || matches!(step, Err(Refusal::NotConfigured(_) | Refusal::NoWay | Refusal::NoCredential));
+        let has_typed_username = !self.tab.proven.is_empty() && self.is_unauthenticated();
+        if self.tab.door != Door::SignIn || !has_typed_username || !would_reveal {
+            return step;
+        }
+        let mut assumed = ASSUMED.into_iter().map(|credentials| self.interpret(credentials));
+        assumed.find(|step| matches!(step, Ok(Step::Ask(_)))).unwrap_or(step)
+    }
+
+    /// Whether the browser has neither a session nor passed a step that checks a credential.
+    pub(crate) fn is_unauthenticated(&self) -> bool {
+        self.continued().is_none() && self.tab.proven.values().all(String::is_empty)
+    }
+
+    /// Notes what the reset steps ask for. They ask in every run of the flow, but are done only once.
+    fn note_resets(&mut self) {
+        if !self.tab.extension.has_resets && !self.completion.resets.is_empty() {
+            self.tab.extension.has_resets = true;
+            self.tab.owed.extend(self.completion.resets.iter().map(|action| action.alias().to_owned()));
+        }
+        if let Some(link) = &mut self.tab.link {
+            link.ends_here |= self.completion.forces_login;
+        }
+    }
+
+    /// Applies the rules that the flow has left for the authenticated user.
+    async fn refusal_of_user(&self) -> Result<Option<Refusal>, Error> {
+        let Some(user) = &self.user else { return Ok(Some(Refusal::NoWay)) };
+        if self.completion.requires_membership {
+            let aliases = self.login.parts().protocol.organizations(&self.browser, &self.request);
+            if let Err(refusal) = organization::check_membership(&self.browser.realm, user, &aliases) {
+                return Ok(Some(refusal));
+            }
+        }
+        self.limited(user).refusal(self.core()).await
+    }
+
+    pub(super) fn limited<'a>(&'a self, user: &'a UserRecord) -> LimitedLogin<'a> {
+        LimitedLogin {
+            limits: &self.completion.session_limits,
+            realm: &self.browser.realm.realm.id,
+            user: &user.user.id,
+            client: &self.browser.client.client.id,
+            joined: self.continued().map(|identity| &*identity.session),
+        }
+    }
+
+    /// The session's note of levels after this login; `None` if this login reached none.
     pub(super) fn levels_to_note(&self) -> Option<String> {
-        let flows = Flows::new(&self.browser.realm.flows, &self.browser.realm.configs);
-        let new = levels::newly_reached(flows, &self.flow_alias(), &self.tab.progress());
-        let mut all = self.continued().map(facts::reached_in).unwrap_or_default();
+        let new = &self.completion.new_levels;
+        let mut all =
+            self.continued().map(|identity| levels::reached_in(&identity.session)).unwrap_or_default();
         all.extend(new.iter().map(|level| (*level, self.now.secs())));
         (!new.is_empty()).then(|| serde_json::to_string(&all).unwrap_or_default())
     }
 
-    /// Whether the person proved something in this login, instead of being signed in already.
+    /// Whether the user authenticated in this login, rather than by single sign-on.
     pub(crate) fn is_fresh(&self) -> bool {
-        // A name that was typed beside the session's cookie renews nothing.
-        let needs_secret = self.tab.door == Door::SignIn && self.continued().is_some();
-        self.tab.user.is_some() && self.tab.proven.values().any(|kind| !needs_secret || !kind.is_empty())
+        !self.completion.verified.is_empty() || self.continued().is_none()
     }
 
     pub(crate) async fn load_credentials(&mut self) -> Result<(), Error> {
@@ -76,44 +120,64 @@ impl Journey {
         Ok(())
     }
 
-    /// A first code was given while codes were set up: the flow, which would ask for one now, is told.
+    /// The user with this username or email address.
+    pub(crate) async fn find_user(&self, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
+        if name.is_empty() {
+            return Ok(None);
+        }
+        self.core().find_user(&self.browser.realm, name).await
+    }
+
+    /// Records that an execution was passed with a credential of type `kind`, by `user` or by an unknown username.
+    pub(crate) async fn prove(
+        &mut self,
+        execution: &FlowId,
+        user: Option<&Arc<UserRecord>>,
+        kind: &str,
+    ) -> Result<(), Error> {
+        let id = user.map(|user| user.user.id.clone());
+        if self.tab.user != id {
+            self.tab.user = id;
+            self.tab.proven.clear();
+            self.credentials = None;
+        }
+        self.user = user.cloned();
+        if self.tab.proven.is_empty() {
+            self.tab.proven_at = self.now;
+            let secs = self.browser.realm.realm.access_code_lifespan_login;
+            self.tab.expires = self.now.plus(auth_session::tab_lifespan(secs));
+        }
+        self.load_credentials().await?;
+        self.tab.credentials = self.credentials.as_deref().map(fingerprint).unwrap_or_default();
+        self.tab.proven.insert(execution.clone(), kind.to_owned());
+        Ok(())
+    }
+
+    /// Counts the OTP that confirmed a new device as the answer to the OTP steps, which the flow would now ask.
     pub(crate) async fn prove_codes(&mut self) -> Result<(), Error> {
-        while let Ok(Next::Ask(execution, Authenticator::OtpForm)) = self.step().await? {
-            // With its user: a proof that named nobody would count for any session that is put beside it.
+        while let Ok(Step::Ask(prompt)) = self.step().await?
+            && prompt.authenticator == Authenticator::OtpForm
+        {
+            // Bound to the user: an answer without one would count for any session that is put beside it.
             let user = self.user.clone();
-            prove(self, &execution, user.as_ref(), "otp").await?;
+            self.prove(&prompt.execution, user.as_ref(), "otp").await?;
         }
         Ok(())
     }
 
-    /// What the walked flow leaves to be done, by alias. The user's credentials must have been read.
-    pub(crate) fn owed(&self) -> Result<Vec<String>, Refusal> {
-        if self.tab.door == Door::Link {
-            return Ok(Vec::new());
-        }
-        let facts = facts::PersonFacts::new(self);
-        let flows = Flows::new(&self.browser.realm.flows, &self.browser.realm.configs);
-        let owed = flow::owed(flows, &self.flow_alias(), &self.tab.progress(), &facts);
-        owed.map(|owed| owed.into_iter().map(|action| action.alias().to_owned()).collect())
-    }
-
-    /// The flow that is walked; of those that sign in, the client's own where it overrides the realm's.
-    pub(super) fn flow_alias(&self) -> String {
+    /// The alias of the flow that runs. A client can override the browser flow.
+    pub(super) fn flow_alias(&self) -> &str {
         let realm = &self.browser.realm;
         match self.tab.door {
             Door::SignIn | Door::Link => {}
-            Door::ResetCredentials => return realm.realm.reset_credentials_flow.clone(),
-            Door::Registration => return realm.realm.registration_flow.clone(),
+            Door::ResetCredentials => return &realm.realm.reset_credentials_flow,
+            Door::Registration => return &realm.realm.registration_flow,
         }
         let overridden = self.browser.client.client.authentication_flow_binding_overrides.get("browser");
-        let named = overridden.filter(|id| !id.is_empty()).map(|id| {
-            // An override that names no flow must not fall back to another one: that might ask for less.
-            realm
-                .flows
-                .iter()
-                .find(|flow| flow.id.as_str() == id)
-                .map_or(id.clone(), |flow| flow.alias.clone())
-        });
-        named.unwrap_or_else(|| realm.realm.browser_flow.clone())
+        match overridden.filter(|id| !id.is_empty()) {
+            // An override that names no flow must not fall back to the realm's, which might ask for less.
+            Some(id) => realm.flows.iter().find(|flow| flow.id.as_str() == id).map_or(id, |flow| &flow.alias),
+            None => &realm.realm.browser_flow,
+        }
     }
 }

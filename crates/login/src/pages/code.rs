@@ -32,6 +32,8 @@ pub struct CodePage<'a> {
     pub notice: Option<Notice<'a>>,
     /// The devices that make codes; at least one.
     pub credentials: &'a [CodeCredential<'a>],
+    /// Whether "try another way" is offered.
+    pub has_other_way: bool,
 }
 
 impl CodePage<'_> {

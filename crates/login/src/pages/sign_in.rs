@@ -47,6 +47,8 @@ pub struct UsernamePasswordPage<'a> {
     pub reset: Option<&'a str>,
     /// Where an account is made, where the realm allows it.
     pub register: Option<&'a str>,
+    /// Whether "try another way" is offered.
+    pub has_other_way: bool,
 }
 
 impl UsernamePasswordPage<'_> {
@@ -81,6 +83,8 @@ pub struct UsernamePage<'a> {
     pub remember: Option<Remember>,
     /// Where an account is made, where the realm allows it.
     pub register: Option<&'a str>,
+    /// Whether "try another way" is offered.
+    pub has_other_way: bool,
 }
 
 impl UsernamePage<'_> {
@@ -111,6 +115,8 @@ pub struct PasswordPage<'a> {
     pub remember: Option<Remember>,
     /// Where a forgotten password is reset, where the realm allows it.
     pub reset: Option<&'a str>,
+    /// Whether "try another way" is offered.
+    pub has_other_way: bool,
 }
 
 impl PasswordPage<'_> {

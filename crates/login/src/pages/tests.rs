@@ -50,6 +50,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         remember,
         reset: Some("/reset"),
         register: Some("/register"),
+        has_other_way: false,
     };
     let long = UsernamePasswordPage {
         t,
@@ -60,6 +61,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         remember,
         reset: Some(&reset),
         register: Some(&register),
+        has_other_way: false,
     };
     let username = UsernamePage {
         t,
@@ -69,6 +71,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         notice: None,
         remember,
         register: None,
+        has_other_way: false,
     };
     let password = PasswordPage {
         t,
@@ -79,6 +82,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         notice: notice("reauthenticate"),
         remember: None,
         reset: Some(&reset),
+        has_other_way: false,
     };
     let one = [CodeCredential { id: "0d4b", label: "Phone", chosen: true }];
     let two = [one[0], CodeCredential { id: "8e1f", label: "Tablet", chosen: false }];
@@ -90,6 +94,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         restart: Some("/restart"),
         notice,
         credentials,
+        has_other_way: true,
     };
     let (rules, min_length) =
         password_rules(t, "length(12) and passwordHistory(3) and notUsername and hashIterations(5)");
@@ -389,6 +394,7 @@ fn what_people_type_never_becomes_markup() {
         remember: None,
         reset: Some("/x\"><script>"),
         register: None,
+        has_other_way: false,
     };
     let html = page.render().unwrap();
     assert_eq!(html.matches("<script").count(), 1, "{html}");
@@ -408,6 +414,7 @@ fn what_a_realm_does_not_allow_is_not_offered() {
         remember: None,
         reset: None,
         register: None,
+        has_other_way: false,
     };
     let html = page.render().unwrap();
     assert!(!html.contains("rememberMe") && !html.contains("Forgot") && !html.contains("New here"));

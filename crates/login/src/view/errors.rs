@@ -34,6 +34,15 @@ pub(crate) fn step_not_available(journey: &Journey, name: &str) -> Response {
     page(journey, &t, StatusCode::BAD_REQUEST, &sentence, Some(&advice))
 }
 
+/// The flow requires a membership that the user lacks: of the named organization, or of any.
+pub(crate) fn not_member(journey: &Journey, organization: Option<&str>) -> Response {
+    let t = texts(journey);
+    let key = if organization.is_some() { "notMemberOfOrganization" } else { "notMemberOfAnyOrganization" };
+    let sentence = t.with(key, organization.as_slice()).into_owned();
+    log_refusal(StatusCode::FORBIDDEN, key, "");
+    page(journey, &t, StatusCode::FORBIDDEN, &sentence, None)
+}
+
 /// Who is invited is a member already.
 pub(crate) fn already_member(journey: &Journey, username: &str, organization: &str) -> Response {
     let t = texts(journey);

@@ -1,19 +1,19 @@
 //! The page of a new account.
 
 use axum::response::{IntoResponse as _, Response};
+use keyraft_model::FlowId;
 use keyraft_web::{Notice, Page, Tone};
 
 use super::{Notice as Said, actions::profile_fields, client_name, frame, texts};
 use crate::{
-    authenticator::FormAction,
+    authenticators::registration_form::{Parts, Password},
     invitation::Invited,
     journey::Journey,
     pages::{NewPassword, RegistrationPage, password_rules},
-    registration::parts,
 };
 
 /// The form of a new account, empty or as it was typed.
-pub(crate) fn registration(journey: &Journey, execution: &str, notice: &Said) -> Response {
+pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said) -> Response {
     let t = texts(journey);
     let client = client_name(&journey.browser, &t);
     let frame = frame(journey, &t, &client);
@@ -35,7 +35,7 @@ pub(crate) fn registration(journey: &Journey, execution: &str, notice: &Said) ->
             field.value.clone_from(&invited.invitation.email);
         }
     }
-    let parts = parts(journey, execution);
+    let parts = Parts::of(&journey.browser.realm, execution);
     let said = |wanted: &str| {
         let fault = faults.iter().find(|fault| fault.field == wanted)?;
         let arguments: Vec<String> = fault.params.iter().map(super::actions::plain).collect();
@@ -43,7 +43,7 @@ pub(crate) fn registration(journey: &Journey, execution: &str, notice: &Said) ->
         Some(t.with(&fault.message, &arguments).into_owned())
     };
     let (rules, min_length) = password_rules(&t, realm.password_policy.as_deref().unwrap_or_default());
-    let password = parts.contains(&FormAction::Password).then(|| NewPassword {
+    let password = (parts.password == Password::OnForm).then(|| NewPassword {
         rules: &rules,
         min_length,
         error: said("password"),
@@ -58,13 +58,13 @@ pub(crate) fn registration(journey: &Journey, execution: &str, notice: &Said) ->
     let page = RegistrationPage {
         t: &t,
         frame: &frame,
-        action: &journey.url("registration", Some(execution), true),
+        action: &journey.url("registration", Some(execution.as_str()), true),
         notice: first.map(|text| Notice::new(Tone::Error, text)),
         locale,
         organization: invited.map(|invited| invited.organization.as_str()),
         fields: &fields,
         password,
-        asks_terms: parts.contains(&FormAction::Terms),
+        asks_terms: parts.asks_terms,
         terms_error: said("termsAccepted"),
         back: &journey.url("authenticate", None, false),
     };

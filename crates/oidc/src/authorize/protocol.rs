@@ -70,6 +70,20 @@ impl Protocol for OpenIdConnect {
         })
     }
 
+    fn minimum_level(&self, browser: &Browser) -> Option<i64> {
+        acr::minimum(&browser.realm.realm, &browser.client.client)
+    }
+
+    fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String> {
+        let realm = &browser.realm;
+        let scope =
+            Continuation::from_bytes(&request.continuation).map(|asked| asked.scope).unwrap_or_default();
+        let asks = |name: &str| realm.scopes_of(&realm.organization_scopes).any(|scope| scope.name == name);
+        let words = scope.split(' ').filter_map(|word| word.split_once(':'));
+        let named = words.filter(|(name, alias)| asks(name) && !matches!(*alias, "" | "*"));
+        named.map(|(_, alias)| alias.to_owned()).collect()
+    }
+
     fn told(&self, request: &LoginRequest) -> Told {
         Continuation::from_bytes(&request.continuation).map(|asked| asked.told()).unwrap_or_default()
     }

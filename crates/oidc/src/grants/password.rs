@@ -56,6 +56,7 @@ async fn sign_in(request: Redemption<'_>, attempt: &mut RightAttempt) -> Result<
         Started::Started { session, now } => (*session, now),
         other => return Err(Error::Internal(format!("a fresh session was not started: {other:?}")).into()),
     };
+    proven.end_displaced_sessions(&request, &session.sid).await?;
     Ok(Authorization {
         grant: GrantType::Password,
         user: proven.user,

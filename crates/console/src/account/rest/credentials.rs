@@ -3,10 +3,7 @@
 use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_core::required_actions::Action;
-use keyraft_login::flow::{
-    Flows,
-    levels::{self, Levels},
-};
+use keyraft_login::flow::{Flows, levels};
 use keyraft_login::second_factor;
 use keyraft_model::{Credential, CredentialId};
 use serde_json::{Map, Value, json};
@@ -151,14 +148,12 @@ async fn is_level_enough(call: &Call, kind: &str) -> Result<bool, Error> {
     if kind == "otp" && second_factor::is_out_of_reach(&call.core, realm, session, now).await? {
         return Ok(false);
     }
-    let reached = session.map(levels::reached_in).unwrap_or_default();
-    let levels = Levels { asked: None, reached, now_secs: now.secs() };
-    let flows = Flows::new(&realm.flows, &realm.configs);
+    let (flows, ages) = (Flows::of(realm), levels::ages(session, now));
     let own = call.bearer.client.client.authentication_flow_binding_overrides.get("browser");
     let own = own.and_then(|id| flows.find(&id.as_str().into()));
     let mut bound = flows.find_by_alias(&realm.realm.browser_flow).into_iter().chain(own);
     let time_to_act = realm.realm.access_code_lifespan_user_action;
-    Ok(bound.all(|flow| levels::may_remove(flows, flow, kind, &levels, time_to_act)))
+    Ok(bound.all(|flow| levels::may_remove(flows, &flow.alias, kind, &ages, time_to_act)))
 }
 
 async fn held(call: &Call) -> Result<Vec<Credential>, Error> {

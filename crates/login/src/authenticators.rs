@@ -1,0 +1,122 @@
+//! Dispatches to the authenticators, one file each. Their rows are in `keyraft_core::flows::providers`.
+//!
+//! An authenticator has up to three functions. `authenticate` is pure and tells the interpreter whether the step is
+//! passed or needs the user. `challenge` renders its page, and `verify` checks the submitted form.
+
+mod choose_user;
+mod cookie;
+mod deny_access;
+pub mod organization;
+mod otp_form;
+mod password_form;
+mod redirector;
+pub(crate) mod registration_form;
+mod reset_email;
+mod reset_otp;
+mod reset_password;
+pub mod session_limits;
+mod spnego;
+mod username_form;
+mod username_password_form;
+
+use axum::response::Response;
+use keyraft_core::{Error, flows::providers::Authenticator};
+use keyraft_web::Fields;
+
+use crate::{
+    auth_session::Door,
+    flow::{Context, Outcome, Prompt, Refusal, tree::NodeId},
+    journey::Journey,
+    view::{self, Notice},
+};
+
+/// Decides the step at `node`. The interpreter has already checked what the provider's row requires.
+pub(crate) fn authenticate(
+    authenticator: Authenticator,
+    node: NodeId,
+    context: &mut Context<'_>,
+) -> Result<Outcome, Refusal> {
+    use Authenticator as A;
+    match authenticator {
+        A::AllowAccess => Ok(Outcome::Success),
+        A::Cookie => Ok(cookie::authenticate(context)),
+        A::DenyAccess => Err(deny_access::authenticate(context.config(node))),
+        A::IdentityProviderRedirector => Ok(redirector::authenticate(context.config(node), context.facts)),
+        A::Organization => Ok(organization::authenticate(node, context)),
+        A::RegistrationForm => registration_form::authenticate(context),
+        A::ResetEmail => reset_email::authenticate(node, context),
+        A::ResetOtp => reset_otp::authenticate(node, context),
+        A::ResetPassword => Ok(reset_password::authenticate(node, context)),
+        A::SessionLimits => session_limits::authenticate(node, context),
+        A::Spnego => spnego::authenticate(node, context),
+        A::UsernameForm => Ok(username_form::authenticate(context)),
+        // The server never asks for a client certificate, and without one Keycloak moves on too.
+        A::X509Form => Ok(Outcome::Attempted),
+        A::ChooseUser
+        | A::DirectOtp
+        | A::DirectPassword
+        | A::DirectUsername
+        | A::OtpForm
+        | A::PasswordForm
+        | A::UsernamePasswordForm => Ok(Outcome::Challenge),
+    }
+}
+
+/// Whether a browser can answer this authenticator in the flow with this binding.
+pub(crate) fn is_answerable(authenticator: Authenticator, door: Door) -> bool {
+    use Authenticator as A;
+    match authenticator {
+        A::OtpForm | A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm => true,
+        A::ChooseUser | A::ResetEmail => door == Door::ResetCredentials,
+        A::RegistrationForm => door == Door::Registration,
+        _ => false,
+    }
+}
+
+/// The page of a step.
+pub(crate) fn challenge(journey: &Journey, prompt: &Prompt, notice: &Notice) -> Response {
+    use Authenticator as A;
+    let page = match prompt.authenticator {
+        A::RegistrationForm => return view::registration(journey, &prompt.execution, notice),
+        A::ChooseUser => choose_user::challenge,
+        A::OtpForm => otp_form::challenge,
+        A::PasswordForm => password_form::challenge,
+        A::UsernameForm => username_form::challenge,
+        _ => username_password_form::challenge,
+    };
+    view::step(journey, prompt, notice, page)
+}
+
+/// Checks the form of a step. `None` means that the step is passed and the flow goes on.
+pub(crate) async fn verify(
+    journey: &mut Journey,
+    prompt: &Prompt,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
+    use Authenticator as A;
+    match prompt.authenticator {
+        A::ChooseUser => Box::pin(choose_user::verify(journey, prompt, form)).await,
+        A::OtpForm => otp_form::verify(journey, prompt, form).await,
+        A::PasswordForm => password_form::verify(journey, prompt, form).await,
+        A::RegistrationForm => Box::pin(registration_form::verify(journey, prompt, form)).await,
+        A::UsernameForm => username_form::verify(journey, prompt, form).await,
+        A::UsernamePasswordForm => username_password_form::verify(journey, prompt, form).await,
+        // Only the emailed link passes `ResetEmail`, and the others have no form.
+        _ => Ok(None),
+    }
+}
+
+/// The prefix of the message keys that describe an authenticator under "try another way". `None` for those that are
+/// of no use to pick.
+pub(crate) fn label(authenticator: Authenticator) -> Option<&'static str> {
+    use Authenticator as A;
+    match authenticator {
+        A::AllowAccess => Some("allow-access"),
+        A::OtpForm => Some("otp"),
+        A::PasswordForm => Some("password"),
+        A::ResetEmail => Some("reset-credential-email"),
+        A::UsernameForm => Some("auth-username-form"),
+        A::UsernamePasswordForm => Some("auth-username-password-form"),
+        _ => None,
+    }
+}

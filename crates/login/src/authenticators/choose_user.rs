@@ -1,0 +1,84 @@
+//! `reset-credentials-choose-user`: asks whose password is forgotten, and emails the link.
+//!
+//! The response and its timing are the same whether or not the account exists. For that reason the email is sent after
+//! the response, and every step that depends on the user runs only when the link is opened (`action_link.rs`).
+
+use axum::response::{IntoResponse as _, Response};
+use keyraft_core::{Error, action_tokens::Purpose, flows::providers::Authenticator};
+use keyraft_model::FlowId;
+use keyraft_web::{
+    Fields, Page,
+    mail::{Letter, MailedLink},
+};
+
+use crate::{
+    auth_session::Door,
+    flow::{Flows, Prompt, Refusal, tree::Tree},
+    journey::Journey,
+    mailing,
+    pages::ResetPasswordPage,
+    view::{self, Notice, StepForm},
+};
+
+pub(super) fn challenge(journey: &Journey, form: StepForm<'_>) -> Response {
+    let page = ResetPasswordPage {
+        t: form.t,
+        frame: form.frame,
+        action: form.action,
+        username: &view::name_to_fill(journey),
+        notice: form.notice,
+        back: &journey.url("authenticate", None, false),
+    };
+    Page::new(&page, form.t).into_response()
+}
+
+pub(super) async fn verify(
+    journey: &mut Journey,
+    prompt: &Prompt,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
+    let name = form.get("username").unwrap_or_default().trim().to_owned();
+    if name.is_empty() {
+        journey.event("RESET_PASSWORD_ERROR", Some("username_missing"), &[]);
+        return journey.page(prompt, Notice::NoUsername).await.map(Some);
+    }
+    journey.prove(&prompt.execution, None, "").await?;
+    let email_step = match journey.step().await? {
+        Err(refusal @ (Refusal::NotBuilt(_) | Refusal::Broken(_))) => Err(refusal),
+        _ => email_step(journey),
+    };
+    match email_step {
+        Ok(execution) => send(journey, &name, &execution).await?,
+        Err(refusal) => return Ok(Some(journey.refuse(&refusal).await)),
+    }
+    journey.enter_new_tab(Door::SignIn);
+    journey.tab.attempted = name;
+    journey.next_saying(Notice::MailSent).await.map(Some)
+}
+
+fn email_step(journey: &Journey) -> Result<FlowId, Refusal> {
+    let realm = &journey.browser.realm;
+    let tree = Tree::build(Flows::of(realm), &realm.realm.reset_credentials_flow)?;
+    let step = tree.steps_of(Authenticator::ResetEmail).next();
+    step.map(|step| step.id.clone()).ok_or(Refusal::NoWay)
+}
+
+/// Emails the link after the response, if the user exists and has an email address.
+async fn send(journey: &mut Journey, name: &str, execution: &FlowId) -> Result<(), Error> {
+    journey.tab.attempted.clear();
+    let Some(user) = journey.find_user(name).await?.filter(|user| user.user.enabled) else {
+        journey.event("RESET_PASSWORD_ERROR", Some("user_not_found"), &[("username", name)]);
+        return Ok(());
+    };
+    let Some(address) = user.user.email.clone().filter(|address| !address.is_empty()) else {
+        journey.event("RESET_PASSWORD_ERROR", Some("invalid_email"), &[("username", name)]);
+        return Ok(());
+    };
+    let (link, lifespan) =
+        mailing::link(journey, Purpose::ResetCredentials, &user, Some(execution.as_str())).await?;
+    let t = view::texts_for(journey, &user);
+    let letter =
+        Letter::reset_password(&t, journey.browser.realm.realm.title(), MailedLink { href: &link, lifespan });
+    mailing::send_later(journey, "SEND_RESET_PASSWORD", &user, address, letter);
+    Ok(())
+}

@@ -1,0 +1,28 @@
+//! `auth-cookie`: single sign-on with the browser's session.
+
+use keyraft_core::flows::providers::Authenticator;
+
+use super::organization;
+use crate::flow::{Context, Outcome, levels};
+
+/// A session that is too old or below the requested level still identifies the user for the steps that follow.
+pub(super) fn authenticate(context: &mut Context<'_>) -> Outcome {
+    let Some(session) = context.facts.session else { return Outcome::Attempted };
+    context.is_user_known = true;
+    if session.needs_reauthentication {
+        context.levels.current = None;
+        return Outcome::Attempted;
+    }
+    context.has_session = true;
+    let level = levels::of_session(context.tree, &session.level_ages);
+    context.levels.current = level;
+    context.levels.proven = context.levels.proven.max(level);
+    if context.facts.level > level {
+        return Outcome::Attempted;
+    }
+    // Keycloak goes on to the organization step here; all that this step can do to a session is to refuse it.
+    let mut organization_steps = context.tree.steps_of(Authenticator::Organization);
+    context.completion.requires_membership |= session.is_for_organization
+        && organization_steps.any(|step| organization::requires_membership(step.config, context.facts.realm));
+    Outcome::Success
+}

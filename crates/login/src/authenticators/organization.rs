@@ -1,0 +1,33 @@
+//! `organization`: enforces `requiresUserMembership`.
+//!
+//! Keycloak asks for the username here and checks the membership at once. Keyraft leaves the username to the next
+//! alternative and checks when the flow has succeeded, so that only an authenticated user learns the result.
+
+use keyraft_core::{RealmView, UserRecord, flows::providers::Config, organizations};
+
+use crate::flow::{Context, Outcome, Refusal, tree::NodeId};
+
+pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Outcome {
+    context.completion.requires_membership |= requires_membership(context.config(node), context.facts.realm);
+    Outcome::Attempted
+}
+
+pub(super) fn requires_membership(config: Config<'_>, realm: &RealmView) -> bool {
+    config.flag("requiresUserMembership")
+        && organizations::are_on(realm)
+        && realm.organizations.iter().next().is_some()
+}
+
+/// Checks that the user is a member of every organization in `aliases`, and of at least one that is enabled.
+///
+/// # Errors
+/// [`Refusal::NotMember`].
+pub fn check_membership(realm: &RealmView, user: &UserRecord, aliases: &[String]) -> Result<(), Refusal> {
+    let mut own = realm.organizations.of_user(&user.user);
+    own.retain(|organization| organization.enabled);
+    if let Some(alias) = aliases.iter().find(|alias| !own.iter().any(|one| one.alias == **alias)) {
+        let name = realm.organizations.find_by_alias(alias).map_or(alias, |one| &one.name);
+        return Err(Refusal::NotMember(Some(name.clone())));
+    }
+    if own.is_empty() { Err(Refusal::NotMember(None)) } else { Ok(()) }
+}

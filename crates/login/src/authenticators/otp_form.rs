@@ -1,0 +1,89 @@
+//! `auth-otp-form`: checks a one-time password.
+
+use std::sync::Arc;
+
+use axum::response::{IntoResponse as _, Response};
+use keyraft_cluster::command::AttemptOutcome;
+use keyraft_core::{
+    Error,
+    attempts::{self, Admission},
+    proof::Proof,
+};
+use keyraft_web::{Fields, Page};
+
+use crate::{
+    flow::Prompt,
+    journey::Journey,
+    pages::{CodeCredential, CodePage},
+    view::{self, Notice, StepForm},
+};
+
+pub(super) fn challenge(journey: &Journey, form: StepForm<'_>) -> Response {
+    let stored = journey.credentials.as_deref().unwrap_or_default();
+    let devices = stored.iter().filter(|credential| credential.kind == "otp").enumerate();
+    let mut credentials: Vec<_> = devices
+        .map(|(index, credential)| CodeCredential {
+            id: credential.id.as_str(),
+            label: credential.user_label.as_deref().filter(|label| !label.is_empty()).unwrap_or("#"),
+            chosen: index == 0,
+        })
+        .collect();
+    // Prevents user enumeration: a device id would show that the typed username exists.
+    if journey.is_unauthenticated() && credentials.len() <= 1 {
+        credentials = vec![CodeCredential { id: "", label: "", chosen: true }];
+    }
+    let page = CodePage {
+        t: form.t,
+        frame: form.frame,
+        action: form.action,
+        username: view::name_of(journey),
+        restart: Some(form.restart),
+        notice: form.notice,
+        credentials: &credentials,
+        has_other_way: form.has_other_way,
+    };
+    Page::new(&page, form.t).into_response()
+}
+
+pub(super) async fn verify(
+    journey: &mut Journey,
+    prompt: &Prompt,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
+    let Some(user) = journey.user.clone() else {
+        return reject_unknown_user(journey, prompt).await.map(Some);
+    };
+    let code = form.get("otp").or_else(|| form.get("totp")).unwrap_or_default();
+    let chosen = form.filled("selectedCredentialId");
+    let ip = journey.browser.origin.client_ip.to_string();
+    let realm = Arc::clone(&journey.browser.realm);
+    let before = std::mem::take(&mut journey.attempt);
+    if let Proof::Right(attempt) =
+        journey.core().check_otp(&realm, &user, (chosen, code), &ip, before).await?
+    {
+        // The Raft log decides last whether the OTP was used before. If it was, no progress may reach the browser.
+        let unproven = (journey.tab.clone(), journey.browser.cookies.clone());
+        journey.attempt = attempt;
+        let proven = journey.prove(&prompt.execution, Some(&user), "otp").await;
+        let error = match Box::pin(journey.conclude(proven.map(|()| None))).await {
+            Ok(response) => return Ok(Some(response)),
+            Err(error) => error,
+        };
+        (journey.tab, journey.browser.cookies) = unproven;
+        if !matches!(error, Error::CodeUsed) {
+            return Err(error);
+        }
+    }
+    journey.event("LOGIN_ERROR", Some("invalid_user_credentials"), &[]);
+    journey.page(prompt, Notice::WrongCode).await.map(Some)
+}
+
+/// Every OTP is wrong for an unknown username, and takes as long as counting a failure does.
+async fn reject_unknown_user(journey: &mut Journey, prompt: &Prompt) -> Result<Response, Error> {
+    let (sessions, realm) = (&journey.core().sessions, &journey.browser.realm.realm);
+    if let Admission::Allowed(reservation) = attempts::reserve(sessions, realm, None).await? {
+        attempts::settle(sessions, reservation, AttemptOutcome::Failure { secondary: true }, "").await?;
+    }
+    journey.event("LOGIN_ERROR", Some("user_not_found"), &[]);
+    journey.page(prompt, Notice::WrongCode).await
+}

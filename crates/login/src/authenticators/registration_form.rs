@@ -1,0 +1,181 @@
+//! `registration-page-form`: creates an account, with the form actions of its sub-flow.
+
+mod parts;
+
+use axum::response::Response;
+use keyraft_core::{Error, registration::FirstPassword, required_actions::Action, user_profile::Fault};
+use keyraft_crypto::Secret;
+use keyraft_model::MultiAttributes;
+use keyraft_web::Fields;
+
+pub(crate) use self::parts::{Parts, Password};
+use crate::{
+    actions::terms,
+    flow::{Context, Outcome, Prompt, Refusal},
+    journey::Journey,
+    view::Notice,
+};
+
+pub(super) fn authenticate(context: &Context<'_>) -> Result<Outcome, Refusal> {
+    if context.is_user_known { Err(Refusal::NoWay) } else { Ok(Outcome::Challenge) }
+}
+
+pub(super) async fn verify(
+    journey: &mut Journey,
+    prompt: &Prompt,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
+    let (core, realm) = (journey.core().clone(), journey.browser.realm.clone());
+    let parts = Parts::of(&realm, &prompt.execution);
+    if !parts.creates_user {
+        return Ok(Some(journey.refuse(&Refusal::NoWay).await));
+    }
+    let given = typed(journey, form);
+    let scopes = journey.scope_names();
+    let checked = core.check_registration(&realm, &given, &scopes).await?;
+    let (mut values, mut faults) = match checked {
+        Ok(values) => (values, Vec::new()),
+        Err(faults) => (given.clone(), faults),
+    };
+    let password = (parts.password == Password::OnForm).then(|| form.get("password").unwrap_or_default());
+    if let Some(password) = password {
+        faults.extend(password_fault(journey, &values, form, password));
+    }
+    if let Some(invited) = &journey.invited
+        && !values.get("email").and_then(|emails| emails.first()).is_some_and(|email| invited.is_for(email))
+    {
+        faults.push(fault("email", "invitationEmailMismatch"));
+    }
+    if parts.asks_terms {
+        if form.has("termsAccepted") {
+            values.insert(terms::ATTRIBUTE.to_owned(), vec![journey.now.secs().to_string()]);
+        } else {
+            faults.push(fault("termsAccepted", "termsAcceptanceRequired"));
+        }
+    }
+    let settings = &realm.realm;
+    let is_known = |tag: &&str| settings.supported_locales.iter().flatten().any(|known| known == tag);
+    if settings.internationalization_enabled
+        && let Some(tag) = form.filled("locale").filter(is_known)
+    {
+        values.insert("locale".to_owned(), vec![tag.to_owned()]);
+    }
+    if !faults.is_empty() {
+        return again(journey, prompt, given, faults).await;
+    }
+    let ip = journey.browser.origin.client_ip.to_string();
+    let invitation = journey.invited.as_ref().map(|invited| invited.invitation.clone());
+    let told = told(&given);
+    let first_password = match parts.password {
+        Password::OnForm => FirstPassword::Given(Secret::new(password.unwrap_or_default())),
+        Password::AfterVerification => FirstPassword::Later,
+        Password::None => FirstPassword::None,
+    };
+    let made = match core.register(&realm, values, first_password, &ip, invitation.as_ref()).await {
+        Ok(user) => user,
+        // It was used or taken back while he typed.
+        Err(Error::NotFound(_)) => {
+            journey.invited = None;
+            return Ok(None);
+        }
+        // Somebody was faster, or this form was sent twice.
+        Err(Error::Conflict { what, .. }) => {
+            let taken = match what {
+                "email" => fault("email", "emailExistsMessage"),
+                _ => fault("username", "usernameExistsMessage"),
+            };
+            return again(journey, prompt, given, vec![taken]).await;
+        }
+        Err(error) => return Err(error),
+    };
+    let user = core.user(&realm, &made.id).await?;
+    if parts::verifies_email(&realm) && made.email.as_deref().is_some_and(|email| !email.is_empty()) {
+        journey.tab.owed.push(Action::VerifyEmail.alias().to_owned());
+    }
+    journey.tab.attempted = made.username;
+    let kind = if password.is_some() { "password" } else { "" };
+    journey.prove(&prompt.execution, user.as_ref(), kind).await?;
+    journey.event(
+        "REGISTER",
+        None,
+        &told.iter().map(|(name, text)| (*name, text.as_str())).collect::<Vec<_>>(),
+    );
+    if let Some(invitation) = invitation {
+        journey.event("INVITE_ORG", None, &[("org_id", invitation.organization.as_str())]);
+    }
+    Ok(None)
+}
+
+/// The attributes that the form carries; others than the profile's are not taken from it.
+fn typed(journey: &Journey, form: &Fields) -> MultiAttributes {
+    use keyraft_core::user_profile::Editor;
+    let realm = &journey.browser.realm;
+    let profile = realm.profile();
+    let editable = profile
+        .attributes()
+        .filter(|attribute| attribute.may_edit(Editor::User) || attribute.name == "username")
+        .filter(|attribute| !(attribute.name == "username" && realm.realm.registration_email_as_username));
+    editable
+        .map(|attribute| {
+            let values = form.all(&attribute.name).map(|value| value.trim().to_owned());
+            (attribute.name.clone(), values.filter(|value| !value.is_empty()).collect())
+        })
+        .collect()
+}
+
+fn password_fault(
+    journey: &Journey,
+    values: &MultiAttributes,
+    form: &Fields,
+    password: &str,
+) -> Option<Fault> {
+    if password.is_empty() {
+        return Some(fault("password", "missingPasswordMessage"));
+    }
+    // Our page asks once; scripts that fill in Keycloak's second field must have it right.
+    if form.get("password-confirm").is_some_and(|again| again != password) {
+        return Some(fault("password-confirm", "invalidPasswordConfirmMessage"));
+    }
+    let realm = &journey.browser.realm;
+    let checked = journey.core().check_registration_password(realm, values, &Secret::new(password));
+    let violation = checked.err()?;
+    let params = violation.argument.map(|number| number.to_string().into()).into_iter().collect();
+    Some(Fault { field: "password".into(), message: violation.key.into(), params })
+}
+
+/// What the events of a registration say of it.
+fn told(given: &MultiAttributes) -> Vec<(&'static str, String)> {
+    let names = [
+        ("username", "username"),
+        ("email", "email"),
+        ("firstName", "first_name"),
+        ("lastName", "last_name"),
+    ];
+    let typed =
+        names.into_iter().filter_map(|(name, called)| Some((called, given.get(name)?.first()?.clone())));
+    typed.chain([("register_method", "form".to_owned())]).collect()
+}
+
+fn fault(field: &str, message: &str) -> Fault {
+    Fault { field: field.into(), message: message.into(), params: Vec::new() }
+}
+
+async fn again(
+    journey: &mut Journey,
+    prompt: &Prompt,
+    given: MultiAttributes,
+    faults: Vec<Fault>,
+) -> Result<Option<Response>, Error> {
+    let error = if faults.iter().any(|fault| fault.message == "emailExistsMessage") {
+        "email_in_use"
+    } else if faults.iter().any(|fault| fault.message == "usernameExistsMessage") {
+        "username_in_use"
+    } else {
+        "invalid_registration"
+    };
+    let told = told(&given);
+    let told: Vec<_> = told.iter().map(|(name, text)| (*name, text.as_str())).collect();
+    journey.event("REGISTER_ERROR", Some(error), &told);
+    let notice = Notice::Profile(given, faults);
+    journey.page(prompt, notice).await.map(Some)
+}

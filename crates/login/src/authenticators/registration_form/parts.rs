@@ -1,0 +1,60 @@
+//! Reads the form actions of a registration form.
+
+use keyraft_core::{
+    RealmView,
+    flows::providers::{self, FormAction, Kind},
+    required_actions::Action,
+};
+use keyraft_model::FlowId;
+
+use crate::flow::Flows;
+
+/// When a new user chooses their password.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Password {
+    /// The form has no password action.
+    #[default]
+    None,
+    /// On the registration form.
+    OnForm,
+    /// After the email address is verified. Otherwise someone could register another person's address, wait for that
+    /// person to confirm it, and sign in as them.
+    AfterVerification,
+}
+
+/// What a registration form consists of.
+#[derive(Debug, Default)]
+pub(crate) struct Parts {
+    pub(crate) creates_user: bool,
+    pub(crate) password: Password,
+    pub(crate) asks_terms: bool,
+}
+
+impl Parts {
+    pub(crate) fn of(realm: &RealmView, execution: &FlowId) -> Self {
+        let flows = Flows::of(realm);
+        let mut parts = Self::default();
+        for part in flows.form_parts(execution) {
+            let provider = part.authenticator.as_deref().and_then(providers::find);
+            let Some(Kind::FormAction(action)) = provider.map(|provider| provider.kind) else { continue };
+            let config = flows.config(part);
+            match action {
+                FormAction::UserCreation => parts.creates_user = true,
+                FormAction::Terms => parts.asks_terms = true,
+                FormAction::Password => {
+                    let is_forced = config.get("always_set_password_on_register_form") == Some("true");
+                    let is_deferred = verifies_email(realm) && !is_forced;
+                    parts.password = if is_deferred { Password::AfterVerification } else { Password::OnForm };
+                }
+                FormAction::Recaptcha | FormAction::RecaptchaEnterprise => parts.creates_user = false,
+            }
+        }
+        parts
+    }
+}
+
+/// Whether a new user must verify their email address.
+pub(super) fn verifies_email(realm: &RealmView) -> bool {
+    let action = realm.required_actions.iter().find(|action| action.alias == Action::VerifyEmail.alias());
+    action.is_some_and(|action| action.enabled && (action.default_action || realm.realm.verify_email))
+}

@@ -1,0 +1,19 @@
+//! `reset-credential-email`: passed by opening the emailed link (`action_link.rs`). `choose_user.rs` sends it.
+
+use crate::flow::{Context, Outcome, Refusal, tree::NodeId};
+
+pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, Refusal> {
+    if !context.is_user_known {
+        return Err(Refusal::NoCredential);
+    }
+    let option = context.config(node).get("force-login").map(str::to_ascii_lowercase);
+    context.completion.forces_login |= match option.as_deref() {
+        Some("true") => true,
+        Some("false") => false,
+        Some("only-federated") | None => {
+            context.facts.user.is_some_and(|user| user.user.federation_link.is_some())
+        }
+        Some(_) => return Err(Refusal::Broken(context.tree.nodes[node].name.to_owned())),
+    };
+    Ok(Outcome::Challenge)
+}

@@ -1,0 +1,129 @@
+//! `user-session-limits`: limits a user's online sessions, per realm and per client.
+//!
+//! Keycloak acts when the step is reached. Keyraft refuses when the flow has succeeded, and ends old sessions after the
+//! new one has started, so a login that fails later ends none.
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_core::{Core, Error};
+use keyraft_model::{ClientUuid, Event, RealmId, UserId};
+
+use crate::flow::{Context, Outcome, Refusal, tree::NodeId};
+
+/// The configuration of one `user-session-limits` step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SessionLimits {
+    per_realm: Option<usize>,
+    per_client: Option<usize>,
+    ends_oldest: bool,
+    message: Option<String>,
+}
+
+pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, Refusal> {
+    let config = context.config(node);
+    let broken = || Refusal::Broken(context.tree.nodes[node].name.to_owned());
+    let limit = |key| {
+        let number = config.filled(key).map(str::parse::<i32>).transpose().map_err(|_| broken())?;
+        Ok(number.and_then(|number| usize::try_from(number).ok()).filter(|limit| *limit > 0))
+    };
+    config.0.ok_or_else(broken)?;
+    let limits = SessionLimits {
+        per_realm: limit("userRealmLimit")?,
+        per_client: limit("userClientLimit")?,
+        ends_oldest: config.get("behavior") == Some("Terminate oldest session"),
+        message: config.filled("errorMessage").map(str::to_owned),
+    };
+    // Keycloak ignores a limiter that comes before the user is known. Here it applies all the same.
+    context.completion.session_limits.push(limits);
+    Ok(Outcome::Success)
+}
+
+/// A login to which session limits apply.
+#[derive(Clone, Copy, Debug)]
+pub struct LimitedLogin<'a> {
+    /// The limits that the flow passed.
+    pub limits: &'a [SessionLimits],
+    /// The realm.
+    pub realm: &'a RealmId,
+    /// The user.
+    pub user: &'a UserId,
+    /// The client.
+    pub client: &'a ClientUuid,
+    /// The existing session that the login continues.
+    pub joined: Option<&'a UserSession>,
+}
+
+impl LimitedLogin<'_> {
+    /// The refusal of a limit that denies new sessions and is reached.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn refusal(&self, core: &Core) -> Result<Option<Refusal>, Error> {
+        let others = self.other_sessions(core, false, None).await?;
+        let reached =
+            self.limits.iter().find(|limits| !limits.ends_oldest && !self.excess(limits, &others).is_empty());
+        Ok(reached.map(|limits| Refusal::TooManySessions(limits.message.clone())))
+    }
+
+    /// The sessions to end now that the session `sid` has started.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn displaced(&self, core: &Core, sid: &str) -> Result<Vec<(String, Kind)>, Error> {
+        let mut others = self.other_sessions(core, true, Some(sid)).await?;
+        let mut displaced = Vec::new();
+        for limits in self.limits.iter().filter(|limits| limits.ends_oldest) {
+            let excess = self.excess(limits, &others);
+            others.retain(|session| !excess.contains(&session.sid));
+            displaced.extend(excess.into_iter().map(|sid| (sid, Kind::Online)));
+        }
+        Ok(displaced)
+    }
+
+    /// The `LOGOUT` event of a displaced session.
+    pub fn logout_event(&self, sid: &str, client_id: &str, ip_address: String) -> Event {
+        Event {
+            kind: "LOGOUT".to_owned(),
+            realm_id: self.realm.clone(),
+            client_id: Some(client_id.to_owned()),
+            user_id: Some(self.user.to_string()),
+            session_id: Some(sid.to_owned()),
+            ip_address: Some(ip_address),
+            ..Event::default()
+        }
+    }
+
+    /// The user's other sessions, least recently used first. They are read only if a limit of that behaviour exists.
+    async fn other_sessions(
+        &self,
+        core: &Core,
+        ends_oldest: bool,
+        own: Option<&str>,
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        if !self.limits.iter().any(|limits| limits.ends_oldest == ends_oldest) {
+            return Ok(Vec::new());
+        }
+        let mut sessions = core.sessions.of_user(self.realm, self.user, &[Kind::Online]).await?;
+        sessions.retain(|session| Some(session.sid.as_str()) != own);
+        sessions.sort_by_key(|session| (session.last_use, session.started));
+        Ok(sessions)
+    }
+
+    /// The ids of the sessions that leave no room for this login.
+    fn excess(&self, limits: &SessionLimits, others: &[Arc<UserSession>]) -> Vec<String> {
+        let has_client = |session: &UserSession| session.clients.get(self.client).is_some();
+        let oldest = |mut sids: Vec<String>, limit: Option<usize>| {
+            sids.truncate(limit.map_or(0, |limit| (sids.len() + 1).saturating_sub(limit)));
+            sids
+        };
+        let of_client =
+            others.iter().filter(|session| has_client(session)).map(|session| session.sid.clone());
+        let mut excess =
+            oldest(of_client.collect(), limits.per_client.filter(|_| !self.joined.is_some_and(has_client)));
+        let rest =
+            others.iter().map(|session| session.sid.clone()).filter(|sid| !excess.contains(sid)).collect();
+        excess.extend(oldest(rest, limits.per_realm.filter(|_| self.joined.is_none())));
+        excess
+    }
+}

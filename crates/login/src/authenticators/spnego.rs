@@ -1,0 +1,10 @@
+//! `auth-spnego`: Kerberos is not built, so every browser is treated as one without a ticket.
+
+use keyraft_model::Requirement;
+
+use crate::flow::{Context, Outcome, Refusal, tree::NodeId};
+
+pub(super) fn authenticate(node: NodeId, context: &Context<'_>) -> Result<Outcome, Refusal> {
+    let node = &context.tree.nodes[node];
+    if node.requirement == Requirement::Required { Err(node.not_built()) } else { Ok(Outcome::Attempted) }
+}

@@ -1,0 +1,22 @@
+//! `conditional-user-configured`: holds if the user has set up the other steps of the sub-flow.
+
+use crate::flow::{
+    Context,
+    tree::{Node, NodeId},
+};
+
+/// Every required step must be set up or, if there is none, one alternative. As in Keycloak, nested sub-flows do not
+/// count. A third-party step counts as set up, so that it is reached and refuses.
+pub(super) fn holds(condition: NodeId, context: &Context<'_>) -> bool {
+    let nodes = &context.tree.nodes;
+    let steps =
+        nodes[nodes[condition].parent].steps.iter().map(|id| &nodes[*id]).filter(|node| !node.is_flow);
+    let (alternatives, required): (Vec<_>, Vec<_>) = steps.partition(|node| node.is_alternative());
+    let is_configured =
+        |node: &&Node<'_>| node.provider.is_none_or(|provider| context.is_configured(provider));
+    if required.is_empty() && !alternatives.is_empty() {
+        alternatives.iter().any(is_configured)
+    } else {
+        required.iter().all(is_configured)
+    }
+}

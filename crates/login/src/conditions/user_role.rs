@@ -1,0 +1,11 @@
+//! `conditional-user-role`: holds if the user has a role.
+
+use keyraft_core::flows::providers::Config;
+
+use crate::flow::Context;
+
+/// No user has a role that does not exist, so the negated condition holds. Keycloak would skip the sub-flow for everyone.
+pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> bool {
+    let is_held = config.get("condUserRole").is_some_and(|name| context.facts.roles.contains(&name));
+    context.is_user_known && is_held != config.flag("negate")
+}

@@ -1,0 +1,37 @@
+//! The result of a flow that has succeeded.
+
+use keyraft_core::required_actions::Action;
+
+use crate::authenticators::session_limits::SessionLimits;
+
+/// What a successful flow verified, and what must still happen before tokens are issued.
+///
+/// Steps have no side effects while the flow runs, because the user is not authenticated until it ends.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Completion {
+    /// What the steps verified, in order: see `Provider::verifies`. Empty if a session was enough.
+    pub verified: Vec<&'static str>,
+    /// The level of authentication; `None` if the flow has no levels.
+    pub level: Option<i64>,
+    /// The levels that were reached in this login, to be noted in the session.
+    pub new_levels: Vec<i64>,
+    /// The actions that enrol a credential which a required step found missing.
+    pub enrolments: Vec<Action>,
+    /// The actions that `reset-password` and `reset-otp` ask for, once.
+    pub resets: Vec<Action>,
+    /// Whether the user's OTP devices are deleted when the new one is set up.
+    pub replaces_otp: bool,
+    /// Whether a password reset ends without a session (`force-login`).
+    pub forces_login: bool,
+    /// Whether the user must be a member of an organization.
+    pub requires_membership: bool,
+    /// The limits on the user's number of sessions.
+    pub session_limits: Vec<SessionLimits>,
+}
+
+impl Completion {
+    /// Whether the flow has levels and this login stays below `required`.
+    pub fn is_below(&self, required: Option<i64>) -> bool {
+        self.level.is_some_and(|level| Some(level) < required)
+    }
+}

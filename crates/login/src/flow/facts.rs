@@ -1,0 +1,61 @@
+//! The inputs of the flow interpreter, other than the user's answers.
+
+use std::collections::BTreeMap;
+
+use keyraft_core::{RealmView, UserRecord};
+
+/// What is known about the realm, the user and the request. The caller loads it, so the interpreter needs no I/O.
+#[derive(Clone, Copy, Debug)]
+pub struct Facts<'a> {
+    /// The realm.
+    pub realm: &'a RealmView,
+    /// The user who signs in. Steps see the user only after one of them has identified the user. `None` for an
+    /// unknown username too, which is led on like a real one.
+    pub user: Option<&'a UserRecord>,
+    /// The types of the user's credentials, in their stored order.
+    pub credentials: &'a [&'a str],
+    /// The roles that the user holds, among those that conditions name.
+    pub roles: &'a [&'a str],
+    /// The names of the requested client scopes, default scopes included.
+    pub scopes: &'a [&'a str],
+    /// The requested level of authentication.
+    pub level: Option<i64>,
+    /// The browser's session, if it belongs to the user.
+    pub session: Option<&'a Session>,
+    /// `kc_idp_hint`.
+    pub idp_hint: Option<&'a str>,
+    /// Whether the user can pick another way. False in the direct grant.
+    pub is_interactive: bool,
+}
+
+impl<'a> Facts<'a> {
+    /// The facts of a browser of which nothing is known.
+    pub fn anonymous(realm: &'a RealmView) -> Self {
+        Self {
+            realm,
+            user: None,
+            credentials: &[],
+            roles: &[],
+            scopes: &[],
+            level: None,
+            session: None,
+            idp_hint: None,
+            is_interactive: true,
+        }
+    }
+
+    pub(crate) fn is_action_enabled(&self, alias: &str) -> bool {
+        self.realm.required_actions.iter().any(|action| action.enabled && action.alias == alias)
+    }
+}
+
+/// A single sign-on session, as the flow sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Session {
+    /// Whether the user must authenticate again (`prompt=login`, `max_age`). The session then only identifies the user.
+    pub needs_reauthentication: bool,
+    /// The age in seconds of each level of authentication that the session has reached.
+    pub level_ages: BTreeMap<i64, i64>,
+    /// Whether the request asks for an organization, whose membership rule then applies to single sign-on too.
+    pub is_for_organization: bool,
+}

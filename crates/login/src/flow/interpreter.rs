@@ -1,0 +1,374 @@
+//! Runs a flow tree, keeping a status per execution.
+//!
+//! The order of evaluation matters, because conditions are evaluated again as the login proceeds. It follows
+//! Keycloak's: the flow runs until a step needs the user; after the answer, the innermost unfinished sub-flow
+//! continues, then the flows around it.
+
+use keyraft_core::{
+    flows::providers::{Authenticator, Config, Configured, Provider},
+    required_actions::Action,
+};
+use keyraft_model::Requirement;
+
+use super::{
+    Completion, Facts, Progress, Prompt, Refusal, Step,
+    levels::LevelState,
+    tree::{NodeId, ROOT, Tree},
+};
+use crate::{authenticators, conditions};
+
+/// The result of an authenticator, other than a [`Refusal`].
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    /// The step is passed.
+    Success,
+    /// The step does not apply; another alternative may.
+    Attempted,
+    /// The step needs an answer from the user.
+    Challenge,
+    /// The user must sign in at the identity provider with this alias.
+    Redirect(String),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Status {
+    /// Not run yet, or a sub-flow that may be run again.
+    Open,
+    Success,
+    Attempted,
+    /// A required step that is passed by enrolling its credential after the flow.
+    SetupRequired,
+    /// A condition that held when it was last evaluated.
+    Held,
+}
+
+/// The reason why a run stops before the end of the flow.
+enum Stop {
+    /// This step needs the user, who may pick one of the listed steps instead.
+    Challenge(NodeId, Vec<NodeId>),
+    Redirect(String),
+    Refused(Refusal),
+}
+
+impl From<Refusal> for Stop {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+/// An alternative that is not built and whose credential the user may hold.
+pub(super) struct Unavailable {
+    pub(super) step: NodeId,
+    /// The flow that contains its siblings.
+    pub(super) scope: NodeId,
+    /// The number of steps that had verified something before it.
+    pub(super) verified_before: usize,
+}
+
+/// The state of one run. Authenticators and conditions read and change it.
+pub(crate) struct Context<'a> {
+    pub(crate) tree: &'a Tree<'a>,
+    pub(crate) facts: &'a Facts<'a>,
+    pub(crate) status: Vec<Status>,
+    /// Whether a step has identified the user.
+    pub(crate) is_user_known: bool,
+    /// Whether the cookie step found a session that counts as authentication.
+    pub(crate) has_session: bool,
+    /// The credential types that `conditional-credential` sees as used.
+    pub(crate) used: Vec<&'static str>,
+    pub(crate) levels: LevelState,
+    pub(crate) completion: Completion,
+    /// The steps that verified something.
+    pub(super) verified: Vec<NodeId>,
+    pub(super) unavailable: Vec<Unavailable>,
+    /// The first missing credential, to name it if no alternative succeeds.
+    missing: Option<Refusal>,
+}
+
+pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Result<Step, Refusal> {
+    let mut context = Context {
+        tree,
+        facts,
+        status: vec![Status::Open; tree.nodes.len()],
+        is_user_known: false,
+        has_session: false,
+        used: Vec::new(),
+        levels: LevelState::default(),
+        completion: Completion::default(),
+        verified: Vec::new(),
+        unavailable: Vec::new(),
+        missing: None,
+    };
+    let mut result = context.run_flow(ROOT);
+    // Each turn settles one step, and a settled step is never run again.
+    loop {
+        let (origin, options) = match result {
+            Ok(true) => return context.complete().map(Step::Done),
+            Ok(false) => return Err(context.missing.unwrap_or(Refusal::NoWay)),
+            Err(Stop::Refused(refusal)) => return Err(refusal),
+            Err(Stop::Redirect(alias)) => return Ok(Step::Redirect(alias)),
+            Err(Stop::Challenge(origin, options)) => (origin, options),
+        };
+        let (step, authenticator) = context.pick(origin, &options, progress)?;
+        let started =
+            if step == origin { Err(Stop::Challenge(step, Vec::new())) } else { context.start(step) };
+        result = match started {
+            Err(Stop::Challenge(..)) if progress.proven.contains_key(tree.nodes[step].id) => {
+                context.accept(step);
+                context.resume(step)
+            }
+            Err(Stop::Challenge(..)) => {
+                let built =
+                    |id: &NodeId| Some((tree.nodes[*id].id.clone(), tree.nodes[*id].authenticator()?));
+                return Ok(Step::Ask(Prompt {
+                    execution: tree.nodes[step].id.clone(),
+                    authenticator,
+                    origin: tree.nodes[origin].id.clone(),
+                    alternatives: options.iter().filter_map(built).collect(),
+                }));
+            }
+            Err(stop) => Err(stop),
+            Ok(()) => context.resume(step),
+        };
+    }
+}
+
+impl<'a> Context<'a> {
+    pub(crate) fn config(&self, node: NodeId) -> Config<'a> {
+        self.tree.nodes[node].config
+    }
+
+    /// Whether a step is set up for the user.
+    pub(crate) fn is_configured(&self, provider: &Provider) -> bool {
+        let is_held = |kind| self.is_user_known && self.facts.credentials.contains(&kind);
+        (self.is_user_known || !provider.requires_user)
+            && match provider.configured {
+                Configured::Always => true,
+                Configured::Never => false,
+                Configured::WithCredential => provider.credential.is_some_and(is_held),
+                Configured::WithOrganizations => keyraft_core::organizations::are_on(self.facts.realm),
+            }
+    }
+
+    pub(super) fn is_settled(&self, node: NodeId) -> bool {
+        matches!(self.status[node], Status::Success | Status::Attempted | Status::SetupRequired)
+    }
+
+    fn is_passed(&self, node: NodeId) -> bool {
+        matches!(self.status[node], Status::Success | Status::SetupRequired)
+    }
+
+    /// Whether a step inside this flow verified a credential.
+    pub(crate) fn has_verified_in(&self, flow: NodeId) -> bool {
+        self.verified.iter().any(|step| self.tree.contains(flow, *step))
+    }
+
+    /// Runs the steps of a flow and says whether it succeeded.
+    fn run_flow(&mut self, flow: NodeId) -> Result<bool, Stop> {
+        let tree = self.tree;
+        let mut has_required = false;
+        for step in tree.required(flow) {
+            if !self.is_settled(step) && !self.is_enabled(step)? {
+                continue;
+            }
+            has_required = true;
+            self.run_node(step)?;
+            if !self.is_passed(step) {
+                return Ok(false);
+            }
+        }
+        let alternatives = tree.alternatives(flow);
+        if has_required || alternatives.iter().any(|step| self.is_passed(*step)) {
+            return Ok(true);
+        }
+        for &step in alternatives {
+            match self.run_node(step) {
+                Err(Stop::Refused(refusal)) if refusal.allows_alternative() => {
+                    self.status[step] = Status::Attempted;
+                    if refusal != Refusal::NoWay {
+                        self.missing.get_or_insert(refusal);
+                    }
+                }
+                other => other?,
+            }
+            if self.is_passed(step) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether a required or conditional step takes part. A conditional sub-flow does if it has conditions and all hold.
+    pub(super) fn is_enabled(&mut self, step: NodeId) -> Result<bool, Refusal> {
+        let tree = self.tree;
+        let node = &tree.nodes[step];
+        if !node.is_flow || node.requirement != Requirement::Conditional {
+            return Ok(true);
+        }
+        for &(id, condition) in &node.conditions {
+            let holds = conditions::holds(condition, id, self)?;
+            self.status[id] = if holds { Status::Held } else { Status::Open };
+            if !holds {
+                return Ok(false);
+            }
+        }
+        // A third-party provider may be a condition, unless it is one of the alternatives beside a known condition.
+        let may_be_condition =
+            |id: &&NodeId| node.conditions.is_empty() || !tree.alternatives(step).contains(id);
+        match node.steps.iter().filter(may_be_condition).find(|id| tree.nodes[**id].is_third_party()) {
+            Some(id) => Err(tree.nodes[*id].not_built()),
+            None => Ok(!node.conditions.is_empty()),
+        }
+    }
+
+    /// Runs a sub-flow, or in place of a single step the alternative that the user prefers.
+    fn run_node(&mut self, node: NodeId) -> Result<(), Stop> {
+        if self.is_settled(node) {
+            return Ok(());
+        }
+        if self.tree.nodes[node].is_flow {
+            if self.run_flow(node)? {
+                self.succeed_flow(node);
+            }
+            return Ok(());
+        }
+        let options = self.options(node)?;
+        let preferred = options.first().copied().unwrap_or(node);
+        match self.start(preferred) {
+            Err(Stop::Challenge(step, _)) => Err(Stop::Challenge(step, options)),
+            other => other,
+        }
+    }
+
+    /// Runs the authenticator of a step.
+    fn start(&mut self, step: NodeId) -> Result<(), Stop> {
+        let node = &self.tree.nodes[step];
+        if let Some(provider) = node.provider.filter(|provider| provider.requires_user) {
+            if !self.is_user_known {
+                return Err(Refusal::NoWay.into());
+            }
+            if !self.is_configured(provider) {
+                return Ok(self.enrol(step, provider)?);
+            }
+        }
+        let Some(authenticator) = node.authenticator() else { return Err(Stop::Challenge(step, Vec::new())) };
+        self.status[step] = match authenticators::authenticate(authenticator, step, self)? {
+            Outcome::Success => Status::Success,
+            Outcome::Attempted => Status::Attempted,
+            Outcome::Challenge => return Err(Stop::Challenge(step, Vec::new())),
+            Outcome::Redirect(alias) => return Err(Stop::Redirect(alias)),
+        };
+        Ok(())
+    }
+
+    /// Passes a required step whose credential the user lacks, on condition that they enrol it after the flow.
+    fn enrol(&mut self, step: NodeId, provider: &Provider) -> Result<(), Refusal> {
+        let tree = self.tree;
+        let node = &tree.nodes[step];
+        let is_allowed =
+            |alias: &&str| node.requirement == Requirement::Required && self.facts.is_action_enabled(alias);
+        let Some(alias) = provider.enrolment.filter(is_allowed) else {
+            return Err(Refusal::NotConfigured(node.name.to_owned()));
+        };
+        // Prevents account takeover: the password alone would replace the second factor that cannot be checked.
+        if let Some(held) = self.unavailable.iter().find(|held| tree.contains(held.scope, step)) {
+            return Err(tree.nodes[held.step].not_built());
+        }
+        let action = node.authenticator().and(Action::parse(alias)).ok_or_else(|| node.not_built())?;
+        self.completion.enrolments.push(action);
+        self.status[step] = Status::SetupRequired;
+        Ok(())
+    }
+
+    /// The step to take where the flow stopped at `origin`: the user's choice, else `origin` itself. If that is not
+    /// built, the first other option is picked, as the user could.
+    fn pick(
+        &self,
+        origin: NodeId,
+        options: &[NodeId],
+        progress: &Progress,
+    ) -> Result<(NodeId, Authenticator), Refusal> {
+        let nodes = &self.tree.nodes;
+        // In Keycloak a direct grant fails at the first step that it cannot answer.
+        let may_switch = self.facts.is_interactive || nodes[origin].is_third_party();
+        let candidates = std::iter::once(&origin).chain(options.iter().filter(|_| may_switch));
+        let mut built = candidates.filter_map(|id| Some((*id, nodes[*id].authenticator()?)));
+        let chosen = progress.chosen.get(nodes[origin].id);
+        let by_choice = built.clone().find(|(id, _)| Some(nodes[*id].id) == chosen);
+        // An answer stays valid when a new credential changes the order of the options.
+        let by_answer = built.clone().find(|(id, _)| progress.proven.contains_key(nodes[*id].id));
+        by_choice.or(by_answer).or_else(|| built.next()).ok_or_else(|| nodes[origin].not_built())
+    }
+
+    /// Records the answer to a step.
+    fn accept(&mut self, step: NodeId) {
+        self.status[step] = Status::Success;
+        self.is_user_known = true;
+        if let Some(kind) = self.tree.nodes[step].provider.and_then(|provider| provider.verifies) {
+            self.verified.push(step);
+            self.completion.verified.push(kind);
+            if matches!(kind, "password" | "otp") {
+                self.used.push(kind);
+            }
+        }
+    }
+
+    /// Continues after a step that was answered or picked, from the inside out.
+    fn resume(&mut self, mut node: NodeId) -> Result<bool, Stop> {
+        loop {
+            let flow = self.tree.nodes[node].parent;
+            if flow == ROOT {
+                return self.run_flow(ROOT);
+            }
+            if self.is_finished_by(flow, node) {
+                self.succeed_flow(flow);
+            } else {
+                self.run_node(flow)?;
+            }
+            node = flow;
+        }
+    }
+
+    /// Whether a sub-flow has succeeded without the need to run or evaluate anything after `node`.
+    fn is_finished_by(&self, flow: NodeId, node: NodeId) -> bool {
+        let succeeded = |step: NodeId| self.status[step] == Status::Success;
+        if self.tree.nodes[node].is_alternative() {
+            self.tree.alternatives(flow).iter().copied().any(succeeded)
+        } else {
+            self.tree.required(flow).all(succeeded)
+        }
+    }
+
+    fn succeed_flow(&mut self, flow: NodeId) {
+        self.status[flow] = Status::Success;
+        conditions::level::on_success(flow, self);
+    }
+
+    /// Applies the checks that Keycloak does not have to a flow that has succeeded.
+    fn complete(mut self) -> Result<Completion, Refusal> {
+        if !self.is_user_known {
+            return Err(Refusal::NoWay);
+        }
+        let is_replaced = |held: &Unavailable| {
+            self.verified[held.verified_before..].iter().any(|step| self.tree.contains(held.scope, *step))
+        };
+        if let Some(skipped) = self.unavailable.iter().find(|held| !is_replaced(held)) {
+            return Err(self.tree.nodes[skipped.step].not_built());
+        }
+        let has_verified = !self.verified.is_empty();
+        if !has_verified && !self.has_session && !self.is_open_on_purpose() {
+            return Err(Refusal::NoCredential);
+        }
+        self.completion.level = self.levels.result(self.tree, !has_verified && self.has_session);
+        Ok(self.completion)
+    }
+
+    /// Whether the flow checks no credential anywhere, and an `allow-access-authenticator` step was passed.
+    fn is_open_on_purpose(&self) -> bool {
+        let mut steps = self.tree.nodes.iter().zip(&self.status).filter(|(node, _)| !node.is_flow);
+        steps.clone().all(|(node, _)| node.provider.is_some_and(|provider| provider.verifies.is_none()))
+            && steps.any(|(node, status)| {
+                node.authenticator() == Some(Authenticator::AllowAccess) && *status == Status::Success
+            })
+    }
+}

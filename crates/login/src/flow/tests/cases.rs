@@ -1,0 +1,124 @@
+//! Covers what the recording cannot: third-party providers, expired levels, broken flows and the stricter cases.
+
+use super::*;
+
+/// The executions that are asked of a user who always answers rightly, and the end.
+fn walk(mut login: Login<'_>) -> (String, Result<Completion, Refusal>) {
+    let mut asked = Vec::new();
+    let end = loop {
+        match login.step() {
+            Ok(Step::Ask(prompt)) => {
+                asked.push(prompt.execution.to_string());
+                login.answer(&prompt);
+            }
+            Ok(Step::Done(completion)) => break Ok(completion),
+            Ok(Step::Redirect(alias)) => panic!("redirect to {alias}"),
+            Err(refusal) => break Err(refusal),
+        }
+    };
+    (asked.join(" "), end)
+}
+
+#[test]
+fn flow_refusals_name_their_cause() {
+    let not_built = |name: &str| Some(Refusal::NotBuilt(name.to_owned()));
+    let broken = |name: &str| Some(Refusal::Broken(name.to_owned()));
+    let any_factor = "R up, R { A webauthn, A otp, A { R otp } }";
+    let cases = [
+        (any_factor, "passkey", "0", not_built("webauthn-authenticator")),
+        (any_factor, "passkey-otp", "0 3", None),
+        (any_factor, "plain", "0", None),
+        ("R up, R { A webauthn, A { R allow } }", "passkey", "0", not_built("webauthn-authenticator")),
+        ("R up, R { A webauthn, A { R pw, R otp } }", "passkey", "0 4", not_built("webauthn-authenticator")),
+        ("R up, R { A webauthn, A allow }, R pw", "passkey", "0 4", not_built("webauthn-authenticator")),
+        ("R up, R webauthn", "plain", "0", not_built("webauthn-authenticator")),
+        ("R up, R acme", "plain", "0", not_built("acme")),
+        ("R up, R { A allow, A acme }", "plain", "0", not_built("acme")),
+        ("R up, R { A { R otp }, A acme }", "plain", "0", not_built("acme")),
+        ("R up, R { A acme, A otp }", "otp", "0 3", None),
+        ("A cookie, A acme, A { R up }", "plain", "3", None),
+        ("R up, C { R acme, R otp }", "otp", "0", not_built("acme")),
+        ("R up, C { A acme, A otp }", "otp", "0", not_built("acme")),
+        ("R up, C { R role, A acme, R otp }", "staff-otp", "0", not_built("acme")),
+        ("R up, C { R role, R acme, R otp }", "otp", "0", None),
+        (
+            "R up, C { R attr(regex=true;attribute_expected_value=[), R otp }",
+            "otp",
+            "0",
+            not_built("conditional-user-attribute"),
+        ),
+        ("R form+acme", "new", "", not_built("acme")),
+        ("R user", "plain", "0", Some(Refusal::NoCredential)),
+        ("R user, R otp", "plain", "0", Some(Refusal::NoCredential)),
+        ("R user, R { A otp, A allow }", "plain", "0", Some(Refusal::NoCredential)),
+        ("R user, R allow", "plain", "0", None),
+        ("R choose, R reset-pw", "plain", "0", Some(Refusal::NoCredential)),
+        ("R choose, R mail(force-login=maybe)", "plain", "0", broken("reset-credential-email")),
+        ("R up, R user-session-limits", "plain", "0", broken("user-session-limits")),
+        ("R up, R user-session-limits(userRealmLimit=two)", "plain", "0", broken("user-session-limits")),
+        (
+            "R up, R deny(denyErrorMessage=Staff_only)",
+            "plain",
+            "0",
+            Some(Refusal::Denied(Some("Staff only".into()))),
+        ),
+    ];
+    for (tree, user, pages, refusal) in cases {
+        let (asked, end) = walk(Login::new(&realm(tree), user));
+
+        assert_eq!((asked.as_str(), end.err()), (pages, refusal), "{tree}, as {user}");
+    }
+}
+
+#[test]
+fn flow_that_contains_itself_or_is_missing_is_broken() {
+    let mut realm = realm("R { R up }");
+    assert_eq!(
+        next("other", &Progress::default(), &Facts::anonymous(&realm)),
+        Err(Refusal::Broken("other".into()))
+    );
+
+    realm.flows[1].executions[0].flow = Some("top".into());
+    assert_eq!(Login::new(&realm, "plain").step(), Err(Refusal::Broken("top".into())));
+}
+
+#[test]
+fn step_up_asks_again_for_the_levels_that_have_expired() {
+    let realm = realm("A cookie, A { C { R loa1-100, R up }, C { R loa2-10, R otp } }");
+    let cases: [(_, &[(i64, i64)], _, _); 7] = [
+        (None, &[(1, 50)], "", 1),
+        (Some(2), &[(1, 50)], "7", 2),
+        (Some(2), &[(1, 50), (2, 10)], "", 2),
+        (Some(2), &[(1, 50), (2, 11)], "7", 2),
+        (None, &[(1, 200)], "", 0),
+        (Some(1), &[(1, 200)], "4", 1),
+        (Some(2), &[(1, 200), (2, 5)], "4", 2),
+    ];
+    for (level, ages, pages, reached) in cases {
+        let session = Some(Session { level_ages: ages.iter().copied().collect(), ..Session::default() });
+
+        let (asked, end) = walk(Login { level, session, ..Login::new(&realm, "otp") });
+
+        assert_eq!((asked.as_str(), end.unwrap().level), (pages, Some(reached)), "{level:?} {ages:?}");
+    }
+}
+
+#[test]
+fn step_up_gives_no_level_for_an_alternative_that_was_abandoned() {
+    let realm = realm("A { C { R loa2, R up, R { A otp } } }, A { R up }");
+
+    let (asked, end) = walk(Login { level: Some(2), ..Login::new(&realm, "plain") });
+
+    assert_eq!((asked.as_str(), end.unwrap().level), ("3 7", Some(1)));
+}
+
+#[test]
+fn try_another_way_ignores_a_choice_that_is_not_offered() {
+    let realm = realm("R up, R { A otp, A pw }, R { A allow }");
+    let mut login = Login::new(&realm, "otp-first");
+    login.progress.chosen.insert("2".into(), "5".into());
+    assert_eq!(walk(login.clone()).0, "0 2");
+
+    login.progress.chosen.insert("2".into(), "3".into());
+    assert_eq!(walk(login).0, "0 3");
+}

@@ -1,0 +1,167 @@
+//! Checks the interpreter's guarantees on every path through every recorded tree.
+
+use keyraft_core::flows::providers;
+
+use super::{
+    recorded::{BINDINGS, after, provider_of, read},
+    *,
+};
+
+const USERS: [&str; 5] = ["plain", "staff-otp", "otp-first", "passkey", "passkey-otp"];
+
+/// The steps that check something, by provider id.
+const CHECKS: [&str; 7] = [
+    "auth-username-password-form",
+    "auth-password-form",
+    "auth-otp-form",
+    "direct-grant-validate-password",
+    "direct-grant-validate-otp",
+    "reset-credential-email",
+    "registration-page-form",
+];
+
+/// Every way in which the login can succeed: the user answers rightly and tries every alternative.
+fn successes<'a>(login: &Login<'a>) -> Vec<(Login<'a>, Completion)> {
+    match login.step() {
+        Ok(Step::Done(completion)) => vec![(login.clone(), completion)],
+        Ok(Step::Ask(prompt)) => {
+            let mut answered = login.clone();
+            answered.answer(&prompt);
+            let mut found = successes(&answered);
+            let may_choose = !login.progress.chosen.contains_key(&prompt.origin);
+            for (id, _) in prompt.alternatives.iter().filter(|(id, _)| may_choose && *id != prompt.execution)
+            {
+                let mut switched = login.clone();
+                switched.choose(&prompt, id.as_str());
+                found.extend(successes(&switched));
+            }
+            found
+        }
+        Ok(Step::Redirect(_)) | Err(_) => Vec::new(),
+    }
+}
+
+/// The answered executions that check something.
+fn checked<'a>(login: &'a Login<'_>) -> impl Iterator<Item = &'a FlowId> {
+    login.progress.proven.keys().filter(|id| CHECKS.contains(&provider_of(login.realm, id.as_str())))
+}
+
+/// The enabled executions in a flow, at any depth.
+fn below<'a>(realm: &'a RealmView, flow: &'a Flow) -> Vec<&'a Execution> {
+    let enabled =
+        flow.executions.iter().filter(|one| one.requirement != keyraft_model::Requirement::Disabled);
+    let inner = |one: &'a Execution| one.flow.as_ref().and_then(|id| Flows::of(realm).find(id));
+    enabled
+        .flat_map(|one| {
+            inner(one).map(|flow| below(realm, flow)).unwrap_or_default().into_iter().chain([one])
+        })
+        .collect()
+}
+
+fn providers_in<'a>(realm: &'a RealmView, flow: &'a Flow) -> Vec<&'a str> {
+    below(realm, flow).into_iter().filter_map(|one| one.authenticator.as_deref()).collect()
+}
+
+/// Calls `check` for every success of every user and request on every recorded tree. Returns their number.
+fn for_every_success(check: impl Fn(&str, &Login<'_>, &Completion)) -> usize {
+    let valid = Session { level_ages: [(1, 0)].into(), ..Session::default() };
+    let too_old = Session { needs_reauthentication: true, ..valid.clone() };
+    let requests = [(None, None), (Some(3), None), (Some(2), Some(valid)), (Some(2), Some(too_old))];
+    let mut count = 0;
+    for recorded in BINDINGS.into_iter().flat_map(read) {
+        let realm = realm(&recorded.tree);
+        for (user, (level, session)) in
+            USERS.iter().flat_map(|user| requests.iter().map(move |one| (user, one)))
+        {
+            for (login, completion) in
+                successes(&Login { level: *level, session: session.clone(), ..Login::new(&realm, user) })
+            {
+                check(&recorded.tree, &login, &completion);
+                count += 1;
+            }
+        }
+    }
+    count
+}
+
+fn has_valid_session(login: &Login<'_>) -> bool {
+    login.session.as_ref().is_some_and(|session| !session.needs_reauthentication)
+}
+
+#[test]
+fn flow_success_needs_a_credential_or_session_unless_the_flow_only_allows() {
+    let count = for_every_success(|tree, login, _| {
+        let steps = providers_in(login.realm, Flows::of(login.realm).find_by_alias("top").unwrap());
+        let only_allows = steps.contains(&"allow-access-authenticator")
+            && steps.iter().all(|id| providers::find(id).unwrap().verifies.is_none());
+
+        assert!(
+            checked(login).next().is_some() || has_valid_session(login) || only_allows,
+            "{tree}: {:?}",
+            login.progress
+        );
+    });
+
+    assert!(count > 10_000, "{count}");
+}
+
+#[test]
+fn flow_level_never_exceeds_what_was_proven() {
+    let count = for_every_success(|tree, login, completion| {
+        let flows = Flows::of(login.realm);
+        let is_proven =
+            |flow: &&Flow| below(login.realm, flow).iter().any(|one| checked(login).any(|id| *id == one.id));
+        let conditions = login.realm.flows.iter().filter(is_proven).flat_map(|flow| &flow.executions);
+        let proven: Vec<i64> =
+            conditions.filter_map(|one| flows.config(one).get("loa-condition-level")?.parse().ok()).collect();
+
+        // Level 1 is any login, and the session has it too.
+        assert!(completion.level <= proven.iter().copied().chain([1]).max(), "{tree}: {completion:?}");
+        assert!(completion.new_levels.iter().all(|level| proven.contains(level)), "{tree}: {completion:?}");
+    });
+
+    assert!(count > 10_000, "{count}");
+}
+
+/// Starts wherever Keycloak asked a user for their passkey. A third-party step in its place must be as safe.
+#[test]
+fn flow_step_that_is_not_built_is_neither_skipped_nor_replaced_by_enrolment() {
+    let mut count = 0;
+    for recorded in read("browser") {
+        let (real, third_party) =
+            (realm(&recorded.tree), realm(&recorded.tree.replace("webauthn", "acme-key")));
+        for run in recorded.runs.iter().filter(|run| run.user.starts_with("passkey")) {
+            let numbers = run.steps.iter().map(|step| step.split(' ').next().unwrap());
+            let mut pages = numbers
+                .enumerate()
+                .filter(|(_, number)| provider_of(&real, number) == "webauthn-authenticator");
+            let Some((at, number)) = pages.next() else { continue };
+            let Some(before) = after(&real, run, at) else { continue };
+            let parent =
+                real.flows.iter().find(|flow| flow.executions.iter().any(|one| one.id.as_str() == number));
+            let otp_steps =
+                |flow| providers_in(&real, flow).iter().filter(|id| **id == "auth-otp-form").count();
+            let has_otp_elsewhere =
+                otp_steps(Flows::of(&real).find_by_alias("top").unwrap()) > otp_steps(parent.unwrap());
+            count += 1;
+
+            for realm in [&real, &third_party] {
+                for (login, completion) in successes(&Login { realm, ..before.clone() }) {
+                    let tree = &recorded.tree;
+                    assert!(
+                        checked(&login).count() > checked(&before).count(),
+                        "{tree}: {:?}",
+                        login.progress
+                    );
+                    assert!(
+                        completion.enrolments.is_empty() || has_otp_elsewhere,
+                        "{tree}: {:?}",
+                        login.progress
+                    );
+                }
+            }
+        }
+    }
+
+    assert!(count > 100, "{count}");
+}

@@ -1,0 +1,283 @@
+//! Replays Keycloak's recorded decisions (`tests/flows/recorded`) against the interpreter.
+
+use std::{collections::BTreeMap, fs};
+
+use keyraft_core::required_actions::Action;
+use serde::Deserialize;
+
+use super::*;
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Recorded {
+    pub(super) tree: String,
+    pub(super) runs: Vec<Run>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "the format of the recording")]
+pub(super) struct Run {
+    pub(super) user: String,
+    level: Option<i64>,
+    essential: bool,
+    scope: bool,
+    login: bool,
+    elsewhere: bool,
+    pub(super) session: Option<Box<Run>>,
+    password: String,
+    otp: String,
+    pub(super) steps: Vec<String>,
+    actions: Vec<String>,
+    end: String,
+    acr: Option<String>,
+}
+
+pub(super) const BINDINGS: [&str; 4] = ["browser", "direct-grant", "reset", "registration"];
+
+#[expect(clippy::disallowed_methods, reason = "tests may block their threads")]
+pub(super) fn read(binding: &str) -> Vec<Recorded> {
+    let path = format!("{}/../../tests/flows/recorded/{binding}.jsonl", env!("CARGO_MANIFEST_DIR"));
+    fs::read_to_string(path).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+/// How a replayed run compares with the recording. Every variant but the first is a case in which Keyraft is stricter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Verdict {
+    /// The same steps in the same order, the same alternatives, the same end and the same `acr`.
+    Same,
+    /// The login depends on WebAuthn, recovery codes or Kerberos, or would let a user who holds such a credential skip
+    /// it or enrol another.
+    NotBuilt,
+    /// Keycloak lets the user in, or lets them set a credential, without verifying any.
+    NoCredential,
+    /// Keycloak grants a level whose sub-flow verified nothing, or issues tokens below an essential `acr`.
+    LevelNotProven,
+    /// Keycloak fails with an error, where Keyraft shows a page. The run does not say what the user would answer.
+    PageInsteadOfError,
+}
+
+/// Where a replay ended.
+enum End {
+    /// The recorded steps are used up, and the flow asks this.
+    Asks(Prompt),
+    /// The interpreter refused or finished, with this number of recorded steps left.
+    Over(Result<Completion, Refusal>, usize),
+}
+
+/// The provider id of the execution with this number.
+pub(super) fn provider_of<'a>(realm: &'a RealmView, number: &str) -> &'a str {
+    let mut executions = realm.flows.iter().flat_map(|flow| &flow.executions);
+    executions.find(|one| one.id.as_str() == number).and_then(|one| one.authenticator.as_deref()).unwrap()
+}
+
+fn is_built(realm: &RealmView, number: &str) -> bool {
+    !["webauthn-authenticator", "auth-recovery-authn-code-form"].contains(&provider_of(realm, number))
+}
+
+/// Answers the interpreter as the recorded user answered Keycloak. An error describes a step that differs.
+fn follow(login: &mut Login<'_>, steps: &[String], elsewhere: bool) -> Result<End, String> {
+    let mut steps = steps.iter().map(|step| step.split(' ').collect::<Vec<_>>());
+    let mut has_link = false;
+    loop {
+        let prompt = match login.step() {
+            Ok(Step::Ask(prompt)) => prompt,
+            Ok(Step::Done(completion)) => return Ok(End::Over(Ok(completion), steps.len())),
+            Ok(Step::Redirect(alias)) => return Err(format!("redirects to {alias}")),
+            Err(refusal) => return Ok(End::Over(Err(refusal), steps.len())),
+        };
+        if has_link && matches!(prompt.authenticator, Authenticator::ChooseUser | Authenticator::ResetEmail) {
+            login.answer(&prompt);
+            continue;
+        }
+        let Some(step) = steps.next() else { return Ok(End::Asks(prompt)) };
+        // In place of a step that is not built, Keyraft shows the first other option.
+        let shown = if is_built(login.realm, step[0]) { &prompt.execution } else { &prompt.origin };
+        if shown.as_str() != step[0] {
+            return Err(format!("asks {shown} instead of {}", step[0]));
+        }
+        match step[1] {
+            "switch" => {
+                let mut listed = step[4].split(',').filter(|number| is_built(login.realm, number));
+                let mut offered = prompt.alternatives.iter().map(|(id, _)| id.as_str());
+                if !listed.all(|number| offered.any(|id| id == number)) {
+                    return Err(format!("offers {:?} instead of {}", prompt.alternatives, step[4]));
+                }
+                if !is_built(login.realm, step[2]) {
+                    return Ok(End::Over(Err(Refusal::NotBuilt(step[2].to_owned())), steps.len()));
+                }
+                login.choose(&prompt, step[2]);
+            }
+            "link" if elsewhere => {
+                has_link = true;
+                *login = Login::new(login.realm, login.user);
+            }
+            "link" => has_link = true,
+            "right" if can_answer(login, prompt.authenticator) => login.answer(&prompt),
+            "unanswerable" => return Ok(End::Asks(prompt)),
+            _ => {}
+        }
+    }
+}
+
+fn can_answer(login: &Login<'_>, authenticator: Authenticator) -> bool {
+    match authenticator {
+        Authenticator::UsernamePasswordForm | Authenticator::PasswordForm | Authenticator::DirectPassword => {
+            login.credentials().contains(&"password")
+        }
+        // The new user exists only once the registration form is passed.
+        _ => login.user != "unknown",
+    }
+}
+
+/// Answers the interpreter from the parameters of a token request.
+fn grant(login: &mut Login<'_>, run: &Run) -> Result<Completion, Refusal> {
+    loop {
+        let prompt = match login.step()? {
+            Step::Ask(prompt) => prompt,
+            Step::Done(completion) => return Ok(completion),
+            Step::Redirect(_) => return Err(Refusal::NoWay),
+        };
+        let is_right = match prompt.authenticator {
+            Authenticator::DirectUsername => true,
+            Authenticator::DirectPassword => run.password == "right",
+            Authenticator::DirectOtp => run.otp == "right",
+            _ => false,
+        };
+        if !is_right || !can_answer(login, prompt.authenticator) {
+            return Err(Refusal::NoWay);
+        }
+        login.answer(&prompt);
+    }
+}
+
+/// The login of a run just before its first step, or the reason why its earlier session does not exist in Keyraft.
+pub(super) fn begin<'a>(realm: &'a RealmView, run: &'a Run) -> Result<Login<'a>, Option<Refusal>> {
+    let mut login = Login { level: run.level, has_scope: run.scope, ..Login::new(realm, &run.user) };
+    if let Some(earlier) = &run.session {
+        let mut first = Login { level: earlier.level, ..Login::new(realm, &run.user) };
+        match follow(&mut first, &earlier.steps, false) {
+            Ok(End::Over(Ok(completion), 0)) => {
+                login.session =
+                    Some(Session { needs_reauthentication: run.login, ..session_after(&completion) });
+            }
+            Ok(End::Over(Err(refusal), _)) => return Err(Some(refusal)),
+            _ => return Err(None),
+        }
+    }
+    Ok(login)
+}
+
+/// The login of a run after its first `count` steps.
+pub(super) fn after<'a>(realm: &'a RealmView, run: &'a Run, count: usize) -> Option<Login<'a>> {
+    let mut login = begin(realm, run).ok()?;
+    follow(&mut login, &run.steps[..count], false).ok()?;
+    Some(login)
+}
+
+fn replay(realm: &RealmView, binding: &str, run: &Run) -> Result<Verdict, String> {
+    let mut login = match begin(realm, run) {
+        Ok(login) => login,
+        Err(refusal) => {
+            return refusal.as_ref().and_then(stricter).ok_or_else(|| "the session differs".to_owned());
+        }
+    };
+    login.is_interactive = binding != "direct-grant";
+    let end = if login.is_interactive {
+        follow(&mut login, &run.steps, run.elsewhere)?
+    } else {
+        End::Over(grant(&mut login, run), 0)
+    };
+    match end {
+        End::Asks(_) if run.end == "stopped" => Ok(Verdict::Same),
+        End::Asks(_) if run.end == "refused" => Ok(Verdict::PageInsteadOfError),
+        End::Asks(prompt) => Err(format!("goes on to ask {}", prompt.execution)),
+        End::Over(Ok(completion), 0) => compare_success(&login, &completion, run),
+        End::Over(Ok(_), _) => Err("succeeds early".to_owned()),
+        End::Over(Err(Refusal::Denied(_)), 0) if run.end == "denied" => Ok(Verdict::Same),
+        End::Over(Err(Refusal::Denied(_)), 0) if login.is_interactive => Err("denies".to_owned()),
+        End::Over(Err(_), 0) if run.end == "refused" => Ok(Verdict::Same),
+        End::Over(Err(refusal), _) => stricter(&refusal).ok_or_else(|| format!("refuses: {refusal}")),
+    }
+}
+
+fn stricter(refusal: &Refusal) -> Option<Verdict> {
+    match refusal {
+        Refusal::NotBuilt(_) => Some(Verdict::NotBuilt),
+        Refusal::NoCredential => Some(Verdict::NoCredential),
+        _ => None,
+    }
+}
+
+/// Compares what follows a successful flow: required actions, the end without a session, or tokens.
+fn compare_success(login: &Login<'_>, completion: &Completion, run: &Run) -> Result<Verdict, String> {
+    let due: Vec<_> = completion.enrolments.iter().chain(&completion.resets).copied().collect();
+    let has_link = run.steps.iter().any(|step| step.ends_with("link"));
+    let is_completed = |action: &Action| *action == Action::UpdatePassword && run.end != "action";
+    let is_short = run.essential && completion.is_below(login.level);
+    let end = if !due.iter().all(is_completed) || (!login.is_interactive && !due.is_empty()) {
+        if login.is_interactive { "action" } else { "refused" }
+    } else if has_link && (run.elsewhere || completion.forces_login) {
+        "updated"
+    } else if is_short {
+        "refused"
+    } else {
+        "tokens"
+    };
+    if run.end == "refused" && is_short {
+        // Keycloak checks an essential `acr` before the required actions, and Keyraft after them.
+        return Ok(Verdict::Same);
+    }
+    if !run.actions.iter().all(|alias| due.iter().any(|action| action.alias() == alias)) {
+        return Err(format!("has the actions {due:?}"));
+    }
+    if end != run.end {
+        return if is_short && run.end == "tokens" {
+            Ok(Verdict::LevelNotProven)
+        } else {
+            Err(format!("ends with {end}"))
+        };
+    }
+    let Some(recorded) = &run.acr else { return Ok(Verdict::Same) };
+    let is_single_sign_on = completion.verified.is_empty() && login.session.is_some();
+    let level = completion.level.unwrap_or_else(|| i64::from(!is_single_sign_on));
+    match level.cmp(&recorded.parse().unwrap()) {
+        std::cmp::Ordering::Less => Ok(Verdict::LevelNotProven),
+        std::cmp::Ordering::Equal => Ok(Verdict::Same),
+        std::cmp::Ordering::Greater => Err(format!("grants level {level}")),
+    }
+}
+
+#[test]
+fn flow_decisions_match_keycloak_or_are_stricter_for_a_listed_reason() {
+    let (mut trees, mut verdicts, mut differences) = (0, BTreeMap::new(), Vec::new());
+    for binding in BINDINGS {
+        for recorded in read(binding) {
+            trees += 1;
+            let realm = realm(&recorded.tree);
+            for run in &recorded.runs {
+                match replay(&realm, binding, run) {
+                    Ok(verdict) => *verdicts.entry(verdict).or_insert(0_usize) += 1,
+                    Err(difference) => differences.push(format!(
+                        "{binding} [{}]: {difference}: {} {:?} {:?} {:?} {} {:?} {:?}",
+                        recorded.tree,
+                        run.user,
+                        run.level,
+                        run.session.as_ref().map(|run| (run.level, &run.steps)),
+                        run.steps,
+                        run.end,
+                        run.actions,
+                        run.acr
+                    )),
+                }
+            }
+        }
+    }
+
+    assert!(
+        differences.is_empty(),
+        "{verdicts:?}\n{} runs differ:\n{}",
+        differences.len(),
+        differences.join("\n")
+    );
+    assert!(trees >= 2_000, "{trees} trees {verdicts:?}");
+}

@@ -1,0 +1,209 @@
+//! Resolves a stored flow into a tree of executions with their providers and configurations.
+
+use keyraft_core::{
+    RealmView,
+    flows::providers::{self, Authenticator, Condition, Config, Kind, Provider},
+};
+use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement};
+
+use super::Refusal;
+
+/// The deepest nesting of sub-flows. A flow that contains itself exceeds it.
+const MAX_DEPTH: usize = 16;
+/// The most executions of one flow, those of its sub-flows included.
+const MAX_NODES: usize = 512;
+
+/// The flows and authenticator configurations of one realm.
+#[derive(Clone, Copy, Debug)]
+pub struct Flows<'a> {
+    flows: &'a [Flow],
+    configs: &'a [AuthenticatorConfig],
+}
+
+impl<'a> Flows<'a> {
+    /// Borrows the realm's flows.
+    pub fn of(realm: &'a RealmView) -> Self {
+        Self { flows: &realm.flows, configs: &realm.configs }
+    }
+
+    /// The flow with that alias.
+    pub fn find_by_alias(&self, alias: &str) -> Option<&'a Flow> {
+        self.flows.iter().find(|flow| flow.alias == alias)
+    }
+
+    /// The flow with that id.
+    pub fn find(&self, id: &FlowId) -> Option<&'a Flow> {
+        self.flows.iter().find(|flow| flow.id == *id)
+    }
+
+    /// The configuration of an execution.
+    pub fn config(&self, execution: &Execution) -> Config<'a> {
+        Config(execution.config.as_ref().and_then(|id| self.configs.iter().find(|config| config.id == *id)))
+    }
+
+    /// The enabled parts of the form that the execution with this id shows, in order.
+    pub(crate) fn form_parts(&self, execution: &FlowId) -> Vec<&'a Execution> {
+        let mut executions = self.flows.iter().flat_map(|flow| &flow.executions);
+        let form = executions.find(|one| one.id == *execution).and_then(|one| self.find(one.flow.as_ref()?));
+        let mut parts = form.map(sorted).unwrap_or_default();
+        parts.retain(|part| part.requirement != Requirement::Disabled);
+        parts
+    }
+}
+
+/// The position of a node in its [`Tree`].
+pub(crate) type NodeId = usize;
+
+/// The top-level flow.
+pub(crate) const ROOT: NodeId = 0;
+
+/// A sub-flow or a single execution.
+#[derive(Debug)]
+pub(crate) struct Node<'a> {
+    /// The execution's id; for the root, the flow's.
+    pub(crate) id: &'a FlowId,
+    /// The provider id, or the alias of a sub-flow.
+    pub(crate) name: &'a str,
+    pub(crate) requirement: Requirement,
+    pub(crate) config: Config<'a>,
+    /// `None` for a sub-flow and for a third-party provider.
+    pub(crate) provider: Option<&'static Provider>,
+    /// Whether it has steps of its own. A form is one step.
+    pub(crate) is_flow: bool,
+    /// Whether it comes first in its flow, counting conditions and disabled executions as Keycloak does.
+    pub(crate) is_first: bool,
+    pub(crate) parent: NodeId,
+    /// The enabled conditions directly in it.
+    pub(crate) conditions: Vec<(NodeId, Condition)>,
+    /// The other enabled executions directly in it.
+    pub(crate) steps: Vec<NodeId>,
+}
+
+impl Node<'_> {
+    /// The authenticator, if this is a step that is built.
+    pub(crate) fn authenticator(&self) -> Option<Authenticator> {
+        match self.provider?.kind {
+            Kind::Authenticator(authenticator) => Some(authenticator),
+            Kind::Condition(_) | Kind::FormAction(_) | Kind::ClientAuthenticator | Kind::NotBuilt => None,
+        }
+    }
+
+    pub(crate) fn is_third_party(&self) -> bool {
+        !self.is_flow && self.provider.is_none()
+    }
+
+    pub(crate) fn is_alternative(&self) -> bool {
+        self.requirement == Requirement::Alternative
+    }
+
+    pub(crate) fn not_built(&self) -> Refusal {
+        Refusal::NotBuilt(self.name.to_owned())
+    }
+}
+
+/// The enabled executions of a flow, in pre-order.
+#[derive(Debug)]
+pub(crate) struct Tree<'a> {
+    pub(crate) nodes: Vec<Node<'a>>,
+}
+
+impl<'a> Tree<'a> {
+    pub(crate) fn build(flows: Flows<'a>, alias: &str) -> Result<Self, Refusal> {
+        let flow = flows.find_by_alias(alias).ok_or_else(|| Refusal::Broken(alias.to_owned()))?;
+        let root = Node {
+            id: &flow.id,
+            name: &flow.alias,
+            requirement: Requirement::Required,
+            config: Config::default(),
+            provider: None,
+            is_flow: true,
+            is_first: false,
+            parent: ROOT,
+            conditions: Vec::new(),
+            steps: Vec::new(),
+        };
+        let mut tree = Self { nodes: vec![root] };
+        tree.add_children(flows, flow, ROOT, 0)?;
+        Ok(tree)
+    }
+
+    fn add_children(
+        &mut self,
+        flows: Flows<'a>,
+        flow: &'a Flow,
+        parent: NodeId,
+        depth: usize,
+    ) -> Result<(), Refusal> {
+        for (position, execution) in sorted(flow).into_iter().enumerate() {
+            if execution.requirement == Requirement::Disabled {
+                continue;
+            }
+            if depth > MAX_DEPTH || self.nodes.len() > MAX_NODES {
+                return Err(Refusal::Broken(self.nodes[ROOT].name.to_owned()));
+            }
+            let below = execution.flow.as_ref();
+            let below = below.map(|id| flows.find(id).ok_or_else(|| Refusal::Broken(id.to_string())));
+            let sub_flow = below.transpose()?.filter(|below| below.provider_id != "form-flow");
+            let name = sub_flow.map_or_else(|| step_name(flows, execution), |below| &below.alias);
+            let provider = providers::find(name).filter(|_| sub_flow.is_none());
+            let id = self.nodes.len();
+            match provider.map(|provider| provider.kind) {
+                Some(Kind::Condition(condition)) => self.nodes[parent].conditions.push((id, condition)),
+                _ => self.nodes[parent].steps.push(id),
+            }
+            self.nodes.push(Node {
+                id: &execution.id,
+                name,
+                requirement: execution.requirement,
+                config: flows.config(execution),
+                provider,
+                is_flow: sub_flow.is_some(),
+                is_first: position == 0,
+                parent,
+                conditions: Vec::new(),
+                steps: Vec::new(),
+            });
+            if let Some(below) = sub_flow {
+                self.add_children(flows, below, id, depth + 1)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The required and conditional steps of a flow.
+    pub(crate) fn required(&self, flow: NodeId) -> impl Iterator<Item = NodeId> {
+        self.nodes[flow].steps.iter().copied().filter(|step| !self.nodes[*step].is_alternative())
+    }
+
+    /// The alternatives of a flow. They do not count beside a required or conditional step, whether or not its
+    /// conditions hold.
+    pub(crate) fn alternatives(&self, flow: NodeId) -> &[NodeId] {
+        if self.required(flow).next().is_some() { &[] } else { &self.nodes[flow].steps }
+    }
+
+    /// Whether `node` is somewhere inside `flow`.
+    pub(crate) fn contains(&self, flow: NodeId, mut node: NodeId) -> bool {
+        while node != ROOT && node != flow {
+            node = self.nodes[node].parent;
+        }
+        node == flow
+    }
+
+    /// The steps that run this authenticator.
+    pub(crate) fn steps_of(&self, authenticator: Authenticator) -> impl Iterator<Item = &Node<'a>> {
+        self.nodes.iter().filter(move |node| node.authenticator() == Some(authenticator))
+    }
+}
+
+/// The provider id of a step. A form takes the id of its first third-party part, and so is not built either.
+fn step_name<'a>(flows: Flows<'a>, execution: &'a Execution) -> &'a str {
+    let name = |execution: &'a Execution| execution.authenticator.as_deref().unwrap_or_default();
+    let parts = if execution.flow.is_some() { flows.form_parts(&execution.id) } else { Vec::new() };
+    parts.into_iter().map(name).find(|id| providers::find(id).is_none()).unwrap_or_else(|| name(execution))
+}
+
+fn sorted(flow: &Flow) -> Vec<&Execution> {
+    let mut executions: Vec<_> = flow.executions.iter().collect();
+    executions.sort_by_key(|execution| execution.priority);
+    executions
+}

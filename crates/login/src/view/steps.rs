@@ -1,0 +1,143 @@
+//! The parts that the pages of a flow's steps share, and the page that lists a step's alternatives.
+
+use axum::response::{IntoResponse as _, Response};
+use keyraft_model::FlowId;
+use keyraft_web::{Frame, Html, Messages, Page, layout};
+
+use super::{Notice, client_name, frame, texts};
+use crate::{
+    auth_session::Door,
+    authenticators,
+    flow::Prompt,
+    identity::{self, REMEMBER_ME},
+    journey::Journey,
+    pages::{Alternative, Remember, SelectAuthenticatorPage, wrong_credentials},
+};
+
+/// The values that an authenticator fills its page with.
+pub(crate) struct StepForm<'a> {
+    pub(crate) t: &'a Messages,
+    pub(crate) frame: &'a Frame<'a>,
+    pub(crate) action: &'a str,
+    pub(crate) restart: &'a str,
+    pub(crate) reset: Option<&'a str>,
+    pub(crate) register: Option<&'a str>,
+    pub(crate) notice: Option<layout::Notice<'a>>,
+    pub(crate) has_other_way: bool,
+}
+
+/// Renders the page of a step with the authenticator's `page` function.
+pub(crate) fn step(
+    journey: &Journey,
+    prompt: &Prompt,
+    notice: &Notice,
+    page: fn(&Journey, StepForm<'_>) -> Response,
+) -> Response {
+    let t = texts(journey);
+    let client = client_name(&journey.browser, &t);
+    let links = journey.links();
+    let reset = journey.offers(Door::ResetCredentials).then(|| links.to("reset-credentials", None, false));
+    let may_register = journey.identity.is_none() && journey.tab.door == Door::SignIn;
+    let register =
+        (may_register && journey.offers(Door::Registration)).then(|| links.to("registration", None, false));
+    let form = StepForm {
+        t: &t,
+        frame: &frame(journey, &t, &client),
+        action: &links.to(journey.endpoint(), Some(prompt.execution.as_str()), true),
+        restart: &links.to("restart", None, false),
+        reset: reset.as_deref(),
+        register: register.as_deref(),
+        notice: said(&t, notice, journey, reset.as_deref()),
+        has_other_way: offered(prompt).any(|(id, _)| *id != prompt.execution),
+    };
+    page(journey, form)
+}
+
+/// The page behind "try another way".
+pub(crate) fn select_authenticator(journey: &Journey, prompt: &Prompt) -> Response {
+    let t = texts(journey);
+    let client = client_name(&journey.browser, &t);
+    let text = |label: &str, suffix: &str| t.get(&format!("{label}-{suffix}")).into_owned().into();
+    let alternatives: Vec<_> = offered(prompt)
+        .map(|(id, label)| Alternative {
+            id: id.as_str(),
+            name: text(label, "display-name"),
+            help: text(label, "help-text"),
+        })
+        .collect();
+    let page = SelectAuthenticatorPage {
+        t: &t,
+        frame: &frame(journey, &t, &client),
+        action: &journey.url(journey.endpoint(), Some(prompt.execution.as_str()), true),
+        alternatives: &alternatives,
+    };
+    journey.with_cookies(Page::new(&page, &t).into_response())
+}
+
+fn offered(prompt: &Prompt) -> impl Iterator<Item = (&FlowId, &'static str)> {
+    prompt
+        .alternatives
+        .iter()
+        .filter_map(|(id, authenticator)| Some((id, authenticators::label(*authenticator)?)))
+}
+
+fn said<'a>(
+    t: &'a Messages,
+    notice: &Notice,
+    journey: &Journey,
+    reset: Option<&str>,
+) -> Option<layout::Notice<'a>> {
+    use layout::Tone::{Error, Warning};
+    let key = |tone, key: &'static str| Some(layout::Notice::new(tone, t.get(key)));
+    match notice {
+        Notice::Expired => key(Warning, "expiredActionMessage"),
+        Notice::WrongUserOrPassword | Notice::WrongUser | Notice::WrongPassword => {
+            Some(wrong_credentials(t, reset))
+        }
+        Notice::WrongCode => {
+            let help = Html::escaped(&t.get("invalidTotpHelp"));
+            Some(
+                layout::Notice::new(Error, t.get("invalidTotpMessage")).help(help).id("input-error-otp-code"),
+            )
+        }
+        Notice::Disabled => key(Error, "accountDisabledMessage"),
+        Notice::NoUsername => {
+            let text = t.get("missingUsernameMessage");
+            Some(layout::Notice::new(Error, text).id("input-error-username"))
+        }
+        Notice::MailSent => key(layout::Tone::Done, "emailSentMessage"),
+        Notice::SignInToContinue => key(layout::Tone::Done, "signInToContinue"),
+        Notice::LinkExpired => key(Warning, "expiredActionTokenSessionExistsMessage"),
+        Notice::None
+            if journey.identity.is_some() && journey.tab.proven.is_empty() && journey.needs_fresh_proof() =>
+        {
+            key(Warning, "reauthenticate")
+        }
+        Notice::None | Notice::Due | Notice::Field(..) | Notice::Profile(..) | Notice::Wait(_) => None,
+    }
+}
+
+/// Who is asked: the name that was typed, or that of who is signed in.
+pub(crate) fn name_of(journey: &Journey) -> &str {
+    let signed_in = journey.user.as_ref().map_or("", |user| &user.user.username);
+    if journey.tab.attempted.is_empty() { signed_in } else { &journey.tab.attempted }
+}
+
+/// The user name to fill in: what was typed, what the application hints at, or what this browser remembers.
+pub(crate) fn name_to_fill(journey: &Journey) -> String {
+    if !journey.tab.attempted.is_empty() {
+        return journey.tab.attempted.clone();
+    }
+    if let Some(hint) = &journey.request.login_hint {
+        return hint.clone();
+    }
+    identity::remembered_name(&journey.browser.cookies).unwrap_or_default()
+}
+
+pub(crate) fn remember(journey: &Journey) -> Option<Remember> {
+    let realm = &journey.browser.realm.realm;
+    realm.remember_me.then(|| Remember {
+        checked: journey.tab.remember_me || journey.browser.cookies.get(REMEMBER_ME).is_some(),
+        span: realm.session_idle(true),
+    })
+}
