@@ -1,0 +1,1 @@
+"""Generates authentication flows, drives them over HTTP and records the outcomes."""
