@@ -3,7 +3,7 @@
 //! A client is told at its URL, or at each of its registered nodes instead, by a signed word of thirty seconds. Whoever
 //! sets such a URL has this server send requests: they go through the guard for addresses that somebody else chose.
 
-use keyraft_core::Error as CoreError;
+use keyraft_core::{Error as CoreError, outbound::UrlSource};
 use keyraft_crypto::{
     jose::{self, HeaderFields},
     keys::Algorithm,
@@ -74,6 +74,7 @@ pub(crate) async fn tell(
             let word = word(client);
             due.push((
                 format!("{}/{}", address.trim_end_matches('/'), word.action().0),
+                UrlSource::of_client(client),
                 word.signed(cx, client, now)?,
             ));
             results.push((address, false));
@@ -81,9 +82,9 @@ pub(crate) async fn tell(
     }
     for (first, some) in due.chunks(AT_ONCE).enumerate() {
         let mut told = JoinSet::new();
-        for (place, (url, said)) in some.iter().cloned().enumerate() {
+        for (place, (url, source, said)) in some.iter().cloned().enumerate() {
             let core = cx.core.clone();
-            told.spawn(async move { (place, core.outbound.post_text(&url, said).await.is_ok()) });
+            told.spawn(async move { (place, core.outbound.post_text(&url, source, said).await.is_ok()) });
         }
         while let Some(done) = told.join_next().await {
             if let Ok((place, heard)) = done {

@@ -1,7 +1,7 @@
 //! `clients`.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, authority::Right};
+use keyraft_core::{Error as CoreError, authority::Right, outbound::UrlSource};
 use keyraft_model::{Client, ClientUuid, RealmId};
 use serde_json::{Value, json};
 
@@ -53,7 +53,11 @@ async fn show(
 /// `POST clients`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let given = cx.object("ClientRepresentation")?;
-    let client = cx.core.create_client(&cx.realm, &given, &cx.authority).await.map_err(refused)?;
+    let client = cx
+        .core
+        .create_client(&cx.realm, &given, &cx.authority, UrlSource::Administrator)
+        .await
+        .map_err(refused)?;
     Ok(cx.created(client.id.as_str()))
 }
 

@@ -16,7 +16,9 @@ use axum::{
     response::Response,
 };
 use http::{HeaderValue, Method, StatusCode, header};
-use keyraft_core::{ClientView, Error as CoreError, authority::Authority, initial_access::Introduced};
+use keyraft_core::{
+    ClientView, Error as CoreError, authority::Authority, initial_access::Introduced, outbound::UrlSource,
+};
 use keyraft_model::{Client, Event, ProtocolMapper, Rest};
 use keyraft_oidc::{Oidc, asked::Asked, bearer, client_auth};
 use serde_json::{Value, json};
@@ -220,7 +222,10 @@ impl Desk {
             }
             _ => None,
         };
-        let made = oidc.core.create_client(realm, &given.client, &Authority::default()).await;
+        let made = oidc
+            .core
+            .create_client(realm, &given.client, &Authority::default(), UrlSource::Registration)
+            .await;
         let made = match made {
             Ok(made) => made,
             Err(error) => {

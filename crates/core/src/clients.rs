@@ -19,6 +19,7 @@ use crate::{
     ClientView, Core, Error, RealmView, audit,
     authority::{Authority, REALM_MANAGEMENT},
     mappers::{first_mappers_of, mappers_of},
+    outbound::UrlSource,
     overlay::{fits, flag, invalid, merge_attributes, overlay, text, texts},
     realms::MASKED,
     roles::taken,
@@ -85,9 +86,12 @@ impl Core {
         realm: &RealmView,
         given: &Rest,
         by: &Authority,
+        source: UrlSource,
     ) -> Result<Client, Error> {
         let now = self.sessions.view().await?.now();
         let mut client = new_client(realm, given, now)?;
+        // Marks the client for `UrlSource::of_client` before any URL is fetched. No token has this id.
+        client.registration_access_token = (source == UrlSource::Registration).then(random::uuid);
         set_up::by_protocol(&mut client, given, now).await?;
         check_in(realm, &client)?;
         self.check_sector(&client, &client.protocol_mappers).await?;

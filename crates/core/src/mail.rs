@@ -12,14 +12,14 @@ use std::{fmt, sync::Arc, time::Duration};
 use futures::future::BoxFuture;
 use keyraft_model::{Attributes, RealmId};
 use lettre::{
-    Address, AsyncTransport as _,
+    Address,
     address::Envelope,
     message::{Mailbox, MultiPart},
 };
 pub use smtp::Smtp;
 
 use self::permits::Permits;
-use crate::{Core, RealmView};
+use crate::{Core, RealmView, outbound::Guard};
 
 /// How long the whole conversation about one message may take.
 pub const DEADLINE: Duration = Duration::from_secs(20);
@@ -81,20 +81,29 @@ pub enum MailError {
     /// Too many messages are on their way already.
     #[error("Too many messages are on their way.")]
     Busy,
-    /// The server is not there, refuses or takes too long.
+    /// The server is unreachable, has a forbidden IP address, rejects the message or takes too long.
     #[error(
         "Error when attempting to send the email to the server. More information is available in the server log."
     )]
-    Transport(#[source] Option<lettre::transport::smtp::Error>),
+    Transport(#[source] Option<Cause>),
 }
 
+/// The error of the outbound guard or of the SMTP conversation.
+type Cause = Box<dyn std::error::Error + Send + Sync>;
+
 /// Sends messages, a bounded number at a time.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Mailer {
+    guard: Guard,
     permits: Arc<Permits>,
 }
 
 impl Mailer {
+    /// A mailer that connects only to the addresses that `guard` allows.
+    pub fn new(guard: Guard) -> Self {
+        Self { guard, permits: Arc::default() }
+    }
+
     /// Sends a realm's message through a server.
     ///
     /// # Errors
@@ -107,15 +116,15 @@ impl Mailer {
     ) -> BoxFuture<'a, Result<(), MailError>> {
         Box::pin(async move {
             let (envelope, formatted) = compose(smtp, message)?;
-            let transport = smtp.transport()?;
             let _permit = self.permits.take(realm).ok_or(MailError::Busy)?;
-            let sent = tokio::time::timeout(DEADLINE, transport.send_raw(&envelope, &formatted)).await;
+            let sent = tokio::time::timeout(DEADLINE, smtp.deliver(&self.guard, &envelope, &formatted)).await;
             let error = match sent {
-                Ok(Ok(_)) => return Ok(()),
+                Ok(Ok(())) => return Ok(()),
                 Ok(Err(error)) => Some(error),
                 Err(_) => None,
             };
-            let reason = error.as_ref().map_or_else(|| "no answer in time".to_owned(), chain);
+            let reason =
+                error.as_deref().map_or_else(|| "no answer in time".to_owned(), |error| chain(error));
             tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "a message was not sent");
             Err(MailError::Transport(error))
         })
@@ -158,9 +167,9 @@ fn header(name: &'static str, text: &str) -> Result<(), MailError> {
     if text.chars().any(char::is_control) { Err(MailError::Header(name)) } else { Ok(()) }
 }
 
-fn chain(error: &lettre::transport::smtp::Error) -> String {
+fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
-    let mut source = std::error::Error::source(error);
+    let mut source = error.source();
     while let Some(cause) = source {
         text = format!("{text}: {cause}");
         source = cause.source();

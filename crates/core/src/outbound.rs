@@ -1,146 +1,234 @@
-//! Fetching URLs that someone else chose: one guard for all of them.
+//! Makes outbound HTTP requests, behind the guard against server-side request forgery (SSRF).
 //!
-//! A URL in a client's settings must not make this server talk to itself or to the machine's metadata
-//! service (server-side request forgery). The host is checked whether it is a name or an address in any
-//! spelling, and the address that was checked is the address that is connected to. No redirects, 5 seconds,
-//! 256 KiB; answers are never echoed to whoever caused the request.
+//! Every caller states who chose the URL ([`UrlSource`]), and the guard decides which IP addresses that source may
+//! reach. A host name is resolved once, and only the addresses that passed are connected to, which prevents DNS
+//! rebinding. A request follows no redirect and stops after 5 s or 256 KiB. Errors contain neither the URL, nor the
+//! resolved address, nor the response body.
 
-use std::{
-    net::{IpAddr, Ipv6Addr, SocketAddr},
-    sync::Arc,
-    time::Duration,
-};
+mod address;
+mod guard;
+mod source;
+
+use std::{sync::Arc, time::Duration};
 
 use reqwest::{
+    Client, Method, RequestBuilder,
     dns::{Addrs, Name, Resolve, Resolving},
     redirect::Policy,
 };
+use serde::{Serialize, de::DeserializeOwned};
 use url::{Host, Url};
 
-/// The most bytes of an answer that are read.
+use self::guard::Reach;
+pub use self::{guard::Guard, source::UrlSource};
+
+/// The maximum size of a response body.
 pub const MAX_ANSWER: usize = 256 * 1024;
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// Why a URL was not fetched.
+/// Why an outbound request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum OutboundError {
-    /// No http or https URL with a host.
+    /// The URL is not an HTTP or HTTPS URL with a host.
     #[error("not an http URL")]
     NotHttp,
-    /// An address that is never fetched.
-    #[error("address {0} is not fetched")]
-    Refused(IpAddr),
-    /// No answer, or none in time.
+    /// The guard allows none of the host's addresses. The log names them.
+    #[error("the host's IP address is not allowed for outbound requests")]
+    Refused,
+    /// The host name was not resolved.
+    #[error("the host name was not resolved")]
+    Unresolved(#[source] std::io::Error),
+    /// The connection failed or timed out.
     #[error("no answer")]
     Transport(#[source] reqwest::Error),
-    /// An answer longer than the limit.
+    /// The response body exceeds [`MAX_ANSWER`].
     #[error("answer is longer than {MAX_ANSWER} bytes")]
     TooLong,
-    /// A status that is no success.
+    /// The response status is not 2xx.
     #[error("status {0}")]
     Status(u16),
+    /// The response body is not the expected JSON.
+    #[error("the answer is not the expected JSON")]
+    NotJson,
 }
 
-/// The client behind the guard.
+impl From<reqwest::Error> for OutboundError {
+    fn from(error: reqwest::Error) -> Self {
+        let mut causes = std::iter::successors(std::error::Error::source(&error), |cause| cause.source());
+        if causes.any(|cause| matches!(cause.downcast_ref::<Self>(), Some(Self::Refused))) {
+            return Self::Refused;
+        }
+        // The query may contain an API key.
+        Self::Transport(error.without_url())
+    }
+}
+
+/// Base URLs that the operator set in place of Google's. Requests to them use [`UrlSource::Operator`].
+#[derive(Clone, Debug, Default)]
+pub struct RecaptchaUrls {
+    /// Replaces the part before `/recaptcha/api/siteverify`. It has no trailing slash.
+    pub verify: Option<String>,
+    /// Replaces the part before `/v1/projects/{project}/assessments`. It has no trailing slash.
+    pub enterprise: Option<String>,
+}
+
+/// The HTTP client for all outbound requests.
 #[derive(Clone, Debug)]
 pub struct Outbound {
-    client: reqwest::Client,
-    loopback: bool,
+    guard: Guard,
+    recaptcha: RecaptchaUrls,
+    // One connection pool per reach: a pooled connection is not checked again.
+    public: Client,
+    private: Client,
+    local: Client,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Guarded {
-    loopback: bool,
+/// Resolves host names to the addresses that the guard allows.
+#[derive(Debug)]
+struct Resolver {
+    guard: Guard,
+    reach: Reach,
 }
 
 impl Outbound {
-    /// A guard; `loopback` only in development.
+    /// A client without operator settings, for tests. `loopback` allows loopback addresses for every source.
     ///
     /// # Errors
-    /// When the TLS library gives no client.
-    #[expect(clippy::disallowed_methods, reason = "this is the guard that all others must use")]
+    /// When TLS cannot be initialised.
     pub fn new(loopback: bool) -> Result<Self, reqwest::Error> {
-        let client = reqwest::Client::builder()
-            .redirect(Policy::none())
-            .timeout(DEADLINE)
-            .no_proxy()
-            .user_agent("keyraft")
-            .dns_resolver(Arc::new(Guarded { loopback }))
-            .build()?;
-        Ok(Self { client, loopback })
+        Self::with(Guard::new(move |ip| loopback && ip.is_loopback()), RecaptchaUrls::default())
+    }
+
+    /// A client with the operator's settings.
+    ///
+    /// # Errors
+    /// When TLS cannot be initialised.
+    #[expect(clippy::disallowed_methods, reason = "this is the guard that all others must use")]
+    pub fn with(guard: Guard, recaptcha: RecaptchaUrls) -> Result<Self, reqwest::Error> {
+        let client = |reach| {
+            Client::builder()
+                .redirect(Policy::none())
+                .timeout(DEADLINE)
+                .no_proxy()
+                .user_agent("keyraft")
+                .dns_resolver(Arc::new(Resolver { guard: guard.clone(), reach }))
+                .build()
+        };
+        let (public, private, local) =
+            (client(Reach::Public)?, client(Reach::Private)?, client(Reach::Local)?);
+        Ok(Self { guard, recaptcha, public, private, local })
+    }
+
+    /// The guard, for connections that are not HTTP.
+    pub fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    /// The operator's base URLs for reCAPTCHA.
+    pub fn recaptcha(&self) -> &RecaptchaUrls {
+        &self.recaptcha
     }
 
     /// Fetches a document.
     ///
     /// # Errors
     /// [`OutboundError`]; any status but 2xx is one.
-    pub async fn get(&self, url: &str) -> Result<Vec<u8>, OutboundError> {
-        let url = self.check(url)?;
-        read(self.client.get(url).send().await.map_err(OutboundError::Transport)?).await
+    pub async fn get(&self, url: &str, source: UrlSource) -> Result<Vec<u8>, OutboundError> {
+        send(self.request(Method::GET, url, source)?).await
     }
 
-    /// Posts a form; the answer's body is read and dropped.
+    /// Posts a form and discards the response body.
     ///
     /// # Errors
     /// As [`Outbound::get`].
-    pub async fn post_form(&self, url: &str, form: &[(&str, &str)]) -> Result<(), OutboundError> {
-        let url = self.check(url)?;
-        read(self.client.post(url).form(form).send().await.map_err(OutboundError::Transport)?)
-            .await
-            .map(|_| ())
+    pub async fn post_form(
+        &self,
+        url: &str,
+        source: UrlSource,
+        form: &[(&str, &str)],
+    ) -> Result<(), OutboundError> {
+        send(self.request(Method::POST, url, source)?.form(form)).await.map(drop)
     }
 
-    /// Posts text; the answer's body is read and dropped.
+    /// Posts plain text and discards the response body.
     ///
     /// # Errors
     /// As [`Outbound::get`].
-    pub async fn post_text(&self, url: &str, text: String) -> Result<(), OutboundError> {
-        let url = self.check(url)?;
-        let sent = self.client.post(url).header("content-type", "text/plain").body(text).send().await;
-        read(sent.map_err(OutboundError::Transport)?).await.map(|_| ())
+    pub async fn post_text(&self, url: &str, source: UrlSource, text: String) -> Result<(), OutboundError> {
+        let request = self.request(Method::POST, url, source)?;
+        send(request.header("content-type", "text/plain").body(text)).await.map(drop)
     }
 
-    /// Checks the host where it is an address: names are checked when they are resolved.
-    fn check(&self, url: &str) -> Result<Url, OutboundError> {
-        let url = Url::parse(url).map_err(|_| OutboundError::NotHttp)?;
-        if !matches!(url.scheme(), "http" | "https") {
-            return Err(OutboundError::NotHttp);
-        }
-        // `Url` has brought 2130706433, 0x7f.1 and the like into their plain form.
-        let address = match url.host() {
-            Some(Host::Ipv4(ip)) => Some(IpAddr::V4(ip)),
-            Some(Host::Ipv6(ip)) => Some(IpAddr::V6(ip)),
-            Some(Host::Domain(_)) => None,
-            None => return Err(OutboundError::NotHttp),
+    /// Posts a form and parses the JSON response.
+    ///
+    /// # Errors
+    /// As [`Outbound::get`].
+    pub async fn post_form_for_json<T: DeserializeOwned>(
+        &self,
+        url: &str,
+        source: UrlSource,
+        form: &[(&str, &str)],
+    ) -> Result<T, OutboundError> {
+        parse(&send(self.request(Method::POST, url, source)?.form(form)).await?)
+    }
+
+    /// Posts JSON and parses the JSON response.
+    ///
+    /// # Errors
+    /// As [`Outbound::get`].
+    pub async fn post_json<T: DeserializeOwned>(
+        &self,
+        url: &str,
+        source: UrlSource,
+        body: &(impl Serialize + Sync),
+    ) -> Result<T, OutboundError> {
+        parse(&send(self.request(Method::POST, url, source)?.json(body)).await?)
+    }
+
+    fn request(&self, method: Method, url: &str, source: UrlSource) -> Result<RequestBuilder, OutboundError> {
+        let reach = self.guard.reach(source);
+        let client = match reach {
+            Reach::Public => &self.public,
+            Reach::Private => &self.private,
+            Reach::Local => &self.local,
         };
-        match address {
-            Some(ip) if !may_fetch(ip, self.loopback) => Err(OutboundError::Refused(ip)),
-            _ => Ok(url),
-        }
+        Ok(client.request(method, check_url(&self.guard, url, reach)?))
     }
 }
 
-impl Resolve for Guarded {
+/// Parses a URL and checks its host if that is an IP address, which bypasses the [`Resolver`].
+fn check_url(guard: &Guard, url: &str, reach: Reach) -> Result<Url, OutboundError> {
+    let url = Url::parse(url).map_err(|_| OutboundError::NotHttp)?;
+    if !matches!(url.scheme(), "http" | "https") {
+        return Err(OutboundError::NotHttp);
+    }
+    // `Url` has normalised spellings such as 2130706433 and 0x7f.1.
+    let ip = match url.host().ok_or(OutboundError::NotHttp)? {
+        Host::Ipv4(ip) => ip.into(),
+        Host::Ipv6(ip) => ip.into(),
+        Host::Domain(_) => return Ok(url),
+    };
+    guard.filter(url.host_str().unwrap_or_default(), &[std::net::SocketAddr::new(ip, 0)], reach)?;
+    Ok(url)
+}
+
+impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
-        let loopback = self.loopback;
+        let (guard, reach) = (self.guard.clone(), self.reach);
         Box::pin(async move {
-            let found = tokio::net::lookup_host((name.as_str(), 0)).await?;
-            let allowed: Vec<SocketAddr> =
-                found.filter(|address| may_fetch(address.ip(), loopback)).collect();
-            if allowed.is_empty() {
-                return Err("the name has no address that is fetched".into());
-            }
+            let allowed = guard.resolve_within(name.as_str(), 0, reach).await?;
             Ok(Box::new(allowed.into_iter()) as Addrs)
         })
     }
 }
 
-async fn read(mut answer: reqwest::Response) -> Result<Vec<u8>, OutboundError> {
-    if !answer.status().is_success() {
-        return Err(OutboundError::Status(answer.status().as_u16()));
+async fn send(request: RequestBuilder) -> Result<Vec<u8>, OutboundError> {
+    let mut response = request.send().await?;
+    if !response.status().is_success() {
+        return Err(OutboundError::Status(response.status().as_u16()));
     }
     let mut body = Vec::new();
-    while let Some(chunk) = answer.chunk().await.map_err(OutboundError::Transport)? {
+    while let Some(chunk) = response.chunk().await? {
         if body.len() + chunk.len() > MAX_ANSWER {
             return Err(OutboundError::TooLong);
         }
@@ -149,74 +237,10 @@ async fn read(mut answer: reqwest::Response) -> Result<Vec<u8>, OutboundError> {
     Ok(body)
 }
 
-/// Whether an address may be fetched: never link-local (cloud metadata lives there), unspecified, multicast
-/// or broadcast; loopback only where that is allowed.
-fn may_fetch(ip: IpAddr, loopback: bool) -> bool {
-    let ip = match ip {
-        IpAddr::V6(v6) => embedded_v4(v6).map_or(ip, IpAddr::V4),
-        IpAddr::V4(_) => ip,
-    };
-    if ip.is_loopback() {
-        return loopback;
-    }
-    if ip.is_unspecified() || ip.is_multicast() {
-        return false;
-    }
-    match ip {
-        IpAddr::V4(v4) => !v4.is_link_local() && !v4.is_broadcast() && v4.octets()[0] != 0,
-        // fd00:ec2::254 is Amazon's metadata service.
-        IpAddr::V6(v6) => (v6.segments()[0] & 0xffc0) != 0xfe80 && v6.segments()[..2] != [0xfd00, 0x0ec2],
-    }
-}
-
-/// The IPv4 address inside a mapped, compatible, NAT64 or 6to4 one: the same machine by another spelling.
-fn embedded_v4(v6: Ipv6Addr) -> Option<std::net::Ipv4Addr> {
-    let from = |high: u16, low: u16| std::net::Ipv4Addr::from_bits(u32::from(high) << 16 | u32::from(low));
-    match v6.segments() {
-        [0, 0, 0, 0, 0, 0xffff, high, low]
-        | [0x64, 0xff9b, 0, 0, 0, 0, high, low]
-        | [0x2002, high, low, ..] => Some(from(high, low)),
-        [0, 0, 0, 0, 0, 0, high, low] if (high, low) > (0, 1) => Some(from(high, low)),
-        _ => None,
-    }
+/// The parser's error is dropped because it quotes the body.
+fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, OutboundError> {
+    serde_json::from_slice(body).map_err(|_| OutboundError::NotJson)
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_machine_itself_and_its_metadata_are_never_fetched() {
-        let outbound = Outbound::new(false).expect("a client builds");
-        for url in [
-            "http://127.0.0.1/",
-            "http://2130706433/",
-            "http://0x7f.1/",
-            "http://[::1]/",
-            "http://[::ffff:127.0.0.1]/",
-            "http://169.254.169.254/latest",
-            "http://[::ffff:a9fe:a9fe]/",
-            "http://[64:ff9b::a9fe:a9fe]/",
-            "http://[2002:7f00:1::]/",
-            "http://[fe80::1]/",
-            "http://[fd00:ec2::254]/",
-            "http://0.0.0.0/",
-        ] {
-            assert!(matches!(outbound.check(url), Err(OutboundError::Refused(_))), "{url}");
-        }
-        assert!(matches!(outbound.check("file:///etc/passwd"), Err(OutboundError::NotHttp)));
-    }
-
-    #[test]
-    fn private_networks_and_in_development_loopback_are_fetched() {
-        assert!(Outbound::new(false).expect("a client builds").check("http://10.1.2.3/jwks").is_ok());
-        assert!(Outbound::new(true).expect("a client builds").check("http://127.0.0.1:8080/jwks").is_ok());
-    }
-
-    #[tokio::test]
-    async fn a_name_that_leads_to_loopback_is_refused_as_well() {
-        let outbound = Outbound::new(false).expect("a client builds");
-
-        assert!(matches!(outbound.get("http://localhost:1/").await, Err(OutboundError::Transport(_))));
-    }
-}
+mod tests;

@@ -13,7 +13,7 @@ use keyraft_cluster::{
     command::{EndUser, EndWithNotice, FenceScope, NewNotice, Notice, NoticeTo, Settled},
     session::{Kind, UserSession},
 };
-use keyraft_core::{ClientView, Core, Error, RealmView, jobs::Job};
+use keyraft_core::{ClientView, Core, Error, RealmView, jobs::Job, outbound::UrlSource};
 use keyraft_crypto::random;
 use keyraft_model::{ClientUuid, DurationMs, UnixMs, UserId};
 use keyraft_wire::oauth::redirect_uri;
@@ -276,7 +276,8 @@ async fn tell(
 ) -> Result<(), Error> {
     let Some(url) = address(client) else { return Ok(()) };
     let token = logout_token(realm, client, notice, now)?;
-    let posted = core.outbound.post_form(&url, &[("logout_token", token.as_str())]).await;
+    let source = UrlSource::of_client(&client.client);
+    let posted = core.outbound.post_form(&url, source, &[("logout_token", token.as_str())]).await;
     posted.map(drop).map_err(|error| Error::Unavailable(Box::new(error)))
 }
 

@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use keyraft_core::Core;
+use keyraft_core::{Core, outbound::UrlSource};
 use keyraft_crypto::jose;
 use keyraft_crypto::keys::{Algorithm, VerifyingKey};
 use keyraft_model::{Client, RealmId};
@@ -31,7 +31,8 @@ pub(crate) async fn published(
     kid: Option<&str>,
 ) -> Option<Vec<VerifyingKey>> {
     if client.is_attribute("use.jwks.url") {
-        return oidc.client_keys.fetch(&oidc.core, realm, client.attribute("jwks.url")?, kid).await;
+        let (url, source) = (client.attribute("jwks.url")?, UrlSource::of_client(client));
+        return oidc.client_keys.fetch(&oidc.core, realm, url, source, kid).await;
     }
     if client.is_attribute("use.jwks.string") {
         return jose::parse_jwks(client.attribute("jwks.string")?).ok();
@@ -55,7 +56,8 @@ pub(crate) fn by_secret(client: &Client) -> Vec<VerifyingKey> {
 }
 
 /// The generation of a realm's caches, and an address: who clears them wants a stolen key gone at once.
-type Place = (u64, String);
+/// The source is part of the key, so that one client's refused fetch is not cached for another client.
+type Place = (u64, String, UrlSource);
 
 /// Fetched JWK Sets by address.
 #[derive(Debug)]
@@ -74,15 +76,16 @@ impl ClientKeys {
         core: &Core,
         realm: &RealmId,
         url: &str,
+        source: UrlSource,
         kid: Option<&str>,
     ) -> Option<Vec<VerifyingKey>> {
-        let place = (core.caches.generation(realm), url.to_owned());
+        let place = (core.caches.generation(realm), url.to_owned(), source);
         if let Some((at, keys)) = self.0.get(&place)
             && at.elapsed() < lifespan(keys.as_deref().unwrap_or_default(), kid)
         {
             return keys;
         }
-        let keys = match core.outbound.get(url).await {
+        let keys = match core.outbound.get(url, source).await {
             Ok(body) => String::from_utf8(body).ok().and_then(|text| jose::parse_jwks(&text).ok()),
             Err(error) => {
                 tracing::warn!(%error, "a client's keys were not fetched");

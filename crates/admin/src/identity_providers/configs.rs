@@ -1,7 +1,10 @@
 //! What a provider is configured with, from a document of its own, and from certificates.
 
 use http::StatusCode;
-use keyraft_core::brokers::{self, discovery};
+use keyraft_core::{
+    brokers::{self, discovery},
+    outbound::UrlSource,
+};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, form::Form, json as body, key_files, reply::Reply};
@@ -20,7 +23,8 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
         return Err(Error::plain("HTTP 400 Bad Request"));
     };
     known(kind)?;
-    let document = cx.core.outbound.get(address).await.map_err(|_| Error::confused())?;
+    let document =
+        cx.core.outbound.get(address, UrlSource::Administrator).await.map_err(|_| Error::confused())?;
     read(kind, &document, Some(address))
 }
 

@@ -5,15 +5,18 @@ use std::{fmt, str::FromStr as _, time::Duration};
 use keyraft_crypto::Secret;
 use keyraft_model::Attributes;
 use lettre::{
-    Address, AsyncSmtpTransport, Tokio1Executor,
+    Address,
+    address::Envelope,
     message::Mailbox,
     transport::smtp::{
-        authentication::Credentials,
-        client::{Tls, TlsParameters},
+        authentication::{Credentials, DEFAULT_MECHANISMS},
+        client::{AsyncSmtpConnection, TlsParameters},
+        extension::ClientId,
     },
 };
 
-use super::{MailError, header};
+use super::{Cause, MailError, header};
+use crate::outbound::{Guard, UrlSource};
 
 /// How long one step of the conversation may take; Keycloak's.
 const STEP: Duration = Duration::from_secs(10);
@@ -96,21 +99,31 @@ impl Smtp {
         Ok(Self { host, port, from, reply_to, envelope_from, security, login, allows_utf8 })
     }
 
-    pub(super) fn transport(&self) -> Result<AsyncSmtpTransport<Tokio1Executor>, MailError> {
-        let tls = || TlsParameters::new(self.host.clone()).map_err(|error| MailError::Transport(Some(error)));
-        let tls = match self.security {
-            Security::None => Tls::None,
-            Security::StartTls => Tls::Required(tls()?),
-            Security::Tls => Tls::Wrapper(tls()?),
-        };
-        let mut builder = AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(&self.host)
-            .port(self.port)
-            .tls(tls)
-            .timeout(Some(STEP));
-        if let Some((user, password)) = &self.login {
-            builder = builder.credentials(Credentials::new(user.clone(), password.expose().to_owned()));
+    /// Sends one message. It connects to the addresses that the guard checked, and verifies the certificate against
+    /// the configured host name.
+    pub(super) async fn deliver(
+        &self,
+        guard: &Guard,
+        envelope: &Envelope,
+        message: &[u8],
+    ) -> Result<(), Cause> {
+        let addresses = guard.resolve(&self.host, self.port, UrlSource::SmtpServer).await?;
+        let (tls, hello) = (|| TlsParameters::new(self.host.clone()), ClientId::default());
+        let implicit_tls = (self.security == Security::Tls).then(tls).transpose()?;
+        let mut connection =
+            AsyncSmtpConnection::connect_tokio1(addresses.as_slice(), Some(STEP), &hello, implicit_tls, None)
+                .await?;
+        if self.security == Security::StartTls {
+            connection.starttls(tls()?, &hello).await?;
         }
-        Ok(builder.build())
+        if let Some((user, password)) = &self.login {
+            let credentials = Credentials::new(user.clone(), password.expose().to_owned());
+            connection.auth(DEFAULT_MECHANISMS, &credentials).await?;
+        }
+        connection.send(envelope, message).await?;
+        // Sends QUIT and ignores errors: the server has accepted the message.
+        connection.abort().await;
+        Ok(())
     }
 
     /// Where the server is.

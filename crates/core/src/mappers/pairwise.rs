@@ -7,7 +7,7 @@ use keyraft_crypto::{digest, random};
 use keyraft_model::{Client, ProtocolMapper};
 use url::Url;
 
-use crate::{Core, Error, overlay::invalid};
+use crate::{Core, Error, outbound::UrlSource, overlay::invalid};
 
 /// The mapper type.
 pub const KIND: &str = "oidc-sha256-pairwise-sub-mapper";
@@ -91,7 +91,7 @@ impl Core {
     /// Whoever names another's sector must be on its list (OpenID Connect Registration 5).
     async fn check_list(&self, client: &Client, list: &str) -> Result<(), Error> {
         let unread = || invalid(SECTOR, "Failed to get redirect URIs from the Sector Identifier URI.");
-        let text = self.outbound.get(list).await.map_err(|_| unread())?;
+        let text = self.outbound.get(list, UrlSource::of_client(client)).await.map_err(|_| unread())?;
         let listed: Vec<String> = serde_json::from_slice(&text).map_err(|_| unread())?;
         if client.redirect_uris.iter().all(|uri| listed.contains(uri)) {
             return Ok(());

@@ -4,7 +4,7 @@
 //! What the object says counts more than the parameters around it. Only the client and the response type may not
 //! differ: the first says whose keys and settings hold, the second in which flow the answer travels.
 
-use keyraft_core::outbound::OutboundError;
+use keyraft_core::outbound::{OutboundError, UrlSource};
 use keyraft_crypto::{jose, keys::Algorithm};
 use keyraft_model::Client;
 use keyraft_wire::oauth::{Params, RedirectUris, redirect_uri, scope};
@@ -100,7 +100,7 @@ pub(crate) async fn unpack(
         (None, Some(address)) => {
             check_due(client, Sent::Address)?;
             check_address(asked, client, address)?;
-            let body = oidc.core.outbound.get(address).await?;
+            let body = oidc.core.outbound.get(address, UrlSource::of_request_uri(client, address)).await?;
             let object = String::from_utf8(body).map_err(|_| RequestObjectError::Signature)?;
             read(oidc, asked, client, &object).await?
         }

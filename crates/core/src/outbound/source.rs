@@ -1,0 +1,73 @@
+//! Tells who chose the destination of an outbound connection.
+
+use keyraft_model::Client;
+
+/// Who chose a URL or host. It determines which networks the connection may reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum UrlSource {
+    /// The server's configuration, or a constant in the code.
+    Operator,
+    /// A realm's `smtpServer`. An administrator sets it, but it may be on loopback: its default is `localhost`.
+    SmtpServer,
+    /// An administrator, through the admin API or an import.
+    Administrator,
+    /// The holder of a client's registration access token (RFC 7591, RFC 7592).
+    Registration,
+    /// A parameter of a request by anyone but an administrator.
+    Request,
+    /// A document from another server, such as an identity provider's discovery document.
+    UpstreamMetadata,
+}
+
+impl UrlSource {
+    /// The source of the URLs in a client's settings.
+    ///
+    /// A client that has a registration access token can rewrite its own URLs, so none of them counts as an
+    /// administrator's. Dynamic registration stores the token's id with the client, as every release has done. No
+    /// representation sets or clears that id, and it survives an export and import.
+    pub fn of_client(client: &Client) -> Self {
+        if client.registration_access_token.is_some() { Self::Registration } else { Self::Administrator }
+    }
+
+    /// The source of a `request_uri` that matches one of the client's `request.uris`.
+    ///
+    /// If it matched only through a wildcard, the request chose it. The fragment is never sent, so it is ignored.
+    pub fn of_request_uri(client: &Client, request_uri: &str) -> Self {
+        let requested = without_fragment(request_uri);
+        let below_root = client.root_url.as_deref().and_then(|root| requested.strip_prefix(root));
+        let mut registered =
+            client.attribute("request.uris").unwrap_or_default().split("##").map(without_fragment);
+        if registered.any(|uri| uri == requested || (uri.starts_with('/') && Some(uri) == below_root)) {
+            Self::of_client(client)
+        } else {
+            Self::Request
+        }
+    }
+}
+
+fn without_fragment(url: &str) -> &str {
+    url.split_once('#').map_or(url, |(before, _)| before)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outbound_request_uri_has_the_clients_source_only_if_registered_exactly() {
+        let mut client = Client { root_url: Some("https://app.test".into()), ..Client::default() };
+        client.attributes.insert("request.uris".into(), "https://a.test/r#old##/r##https://b.test/*".into());
+
+        for (uri, source) in [
+            ("https://a.test/r", UrlSource::Administrator),
+            ("https://a.test/r#new", UrlSource::Administrator),
+            ("https://app.test/r", UrlSource::Administrator),
+            ("https://a.test/r?more", UrlSource::Request),
+            ("https://b.test/r", UrlSource::Request),
+        ] {
+            assert_eq!(UrlSource::of_request_uri(&client, uri), source, "{uri}");
+        }
+        client.registration_access_token = Some("id".into());
+        assert_eq!(UrlSource::of_request_uri(&client, "https://a.test/r"), UrlSource::Registration);
+    }
+}
