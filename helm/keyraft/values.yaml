@@ -230,7 +230,7 @@ extraEnv: []
 extraEnvFrom: []
 # -- Additional volumes of pods.
 extraVolumes: []
-# -- Additional volume mounts of the Keyraft container.
+# -- Additional volume mounts of the Keyraft container. Mount the files of `passwordBlacklist` policies at `/var/lib/keyraft/password-blacklists`.
 extraVolumeMounts: []
 # -- Init containers.
 initContainers: []

@@ -149,7 +149,8 @@ fn mapper_types() -> Value {
 }
 
 fn policies() -> Value {
-    let kept = password::NAMES.iter().filter(|name| **name != "passwordBlacklist");
-    kept.map(|name| json!({"id": name, "displayName": name, "multipleSupported": *name == "regexPattern"}))
+    password::NAMES
+        .iter()
+        .map(|name| json!({"id": name, "displayName": name, "multipleSupported": *name == "regexPattern"}))
         .collect()
 }

@@ -147,7 +147,12 @@ pub(crate) async fn image(
     keys::fill(&mut image.parts.components, &name, now).await?;
     let policy = image.parts.realm.password_policy.clone();
     hash_passwords(hasher, policy.as_deref(), &mut image.users, now, progress).await?;
-    let report = Report::of(&image, findings, Outcome::Created);
+    let mut report = Report::of(&image, findings, Outcome::Created);
+    if let Err(problem) = PasswordPolicy::of(policy.as_deref()).check_files().await {
+        report
+            .unbuilt
+            .push(format!("passwordPolicy: {problem}; no new password is accepted until that is fixed"));
+    }
     Ok((image, report))
 }
 
@@ -200,7 +205,7 @@ pub(crate) async fn hash_password(
         field: format!("$.users[{:?}].credentials", entry.user.username),
         rule,
     };
-    passwords::check_new(&policy, &entry.user, &password).map_err(|violation| {
+    passwords::check_new(&policy, &entry.user, &password).await.map_err(|violation| {
         refused(format!("the realm's password policy refuses it ({})", violation.key))
     })?;
     let wanted =

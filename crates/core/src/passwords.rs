@@ -37,7 +37,7 @@ impl Core {
         ip: &str,
     ) -> Result<Result<(), Violation>, Error> {
         let policy = PasswordPolicy::of(realm.realm.password_policy.as_deref());
-        if let Err(violation) = check_new(&policy, &user.user, password) {
+        if let Err(violation) = check_new(&policy, &user.user, password).await {
             return Ok(Err(violation));
         }
         let stored = self.credentials(&realm.realm.id, &user.user.id).await?;
@@ -152,11 +152,11 @@ impl Core {
 ///
 /// # Errors
 /// The first policy that it breaks.
-pub fn check_new(policy: &PasswordPolicy, user: &User, password: &Secret) -> Result<(), Violation> {
+pub async fn check_new(policy: &PasswordPolicy, user: &User, password: &Secret) -> Result<(), Violation> {
     if password.expose().len() > MAX_PASSWORD {
         return Err(Violation::generic());
     }
-    policy.check(password.expose(), Subject { username: &user.username, email: user.email.as_deref() })
+    policy.check(password.expose(), Subject { username: &user.username, email: user.email.as_deref() }).await
 }
 
 /// The stored passwords that a new one must differ from: the last few (`passwordHistory` counts the present

@@ -1,3 +1,4 @@
 //! Policies that a realm sets for its people.
 
+pub mod blacklist;
 pub mod password;

@@ -25,6 +25,13 @@ pub const MASKED: &str = "**********";
 /// Longest name of a realm.
 const MAX_NAME: usize = 255;
 
+/// Rejects a representation whose password policy is invalid or names a blacklist file that cannot be used.
+async fn check_password_policy(given: &Rest) -> Result<(), Error> {
+    let Some(line) = text(given, "passwordPolicy") else { return Ok(()) };
+    let rejected = |sentence: String| invalid("passwordPolicy", sentence);
+    PasswordPolicy::parse(line).map_err(rejected)?.check_files().await.map_err(rejected)
+}
+
 impl Core {
     /// Creates a realm from a representation, whole or in part, and gives its creator every role over it, unless
     /// he has authority over all realms anyway. Returns its name.
@@ -35,9 +42,7 @@ impl Core {
     pub async fn create_realm(&self, given: Rest, creator: &Asker) -> Result<String, Error> {
         let name = text(&given, "realm").unwrap_or_default().to_owned();
         may_be_name(&name)?;
-        if let Some(line) = text(&given, "passwordPolicy") {
-            PasswordPolicy::parse(line).map_err(|sentence| invalid("passwordPolicy", sentence))?;
-        }
+        check_password_policy(&given).await?;
         if text(&given, "sslRequired").is_some_and(|value| !is_ssl_required(value)) {
             return Err(invalid("sslRequired", "Invalid value for sslRequired"));
         }
@@ -100,6 +105,7 @@ impl Core {
             }
         }
         check(&changed(&view.realm, given)?, view)?;
+        check_password_policy(given).await?;
         let default_groups = default_groups(view, given, by)?;
         let id = &view.realm.id;
         let written = self

@@ -85,7 +85,7 @@ impl Core {
     ///
     /// # Errors
     /// The first rule that it breaks.
-    pub fn check_registration_password(
+    pub async fn check_registration_password(
         &self,
         realm: &RealmView,
         values: &MultiAttributes,
@@ -93,7 +93,7 @@ impl Core {
     ) -> Result<(), Violation> {
         let mut user = User::default();
         user_profile::set_values(&mut user, values.clone());
-        check_new(&PasswordPolicy::of(realm.realm.password_policy.as_deref()), &user, password)
+        check_new(&PasswordPolicy::of(realm.realm.password_policy.as_deref()), &user, password).await
     }
 
     /// Makes the account: enabled, with the realm's default groups and actions, and with what was checked before. Whoever

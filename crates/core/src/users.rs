@@ -302,7 +302,7 @@ impl Core {
             let credential = match (text(given, "value"), hashed) {
                 (Some(password), _) => {
                     let password = Secret::new(password);
-                    check_new(&policy, user, &password).map_err(Error::Password)?;
+                    check_new(&policy, user, &password).await.map_err(Error::Password)?;
                     self.new_password(realm, password, now, ip).await?
                 }
                 (None, (Some(secret_data), Some(credential_data))) => Credential {

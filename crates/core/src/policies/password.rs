@@ -1,11 +1,12 @@
 //! Password policies: a realm's line such as `length(8) and digits(1)`, read once and asked for each password.
 //!
 //! Keycloak's names, defaults, error keys and sentences. A policy that this server cannot keep
-//! (`passwordBlacklist`, a regular expression that it cannot compile) is refused when it is set, and a stored
+//! (an unknown name, a regular expression that it cannot compile) is refused when it is set, and a stored
 //! one lets no password through: never weaker than the line says.
 
 use keyraft_model::{Credential, DurationMs, UnixMs, text};
 
+use super::blacklist::Blacklist;
 use crate::{java_order::bucket, pattern::Pattern};
 
 /// A realm's password policy.
@@ -49,6 +50,7 @@ enum Rule {
     NotContainsUsername,
     NotEmail,
     Pattern(Pattern),
+    Blacklist(Blacklist),
     /// Kept elsewhere or beside the password itself: `passwordHistory`, `hashIterations`, ….
     Setting(i64),
     HashAlgorithm(String),
@@ -58,6 +60,9 @@ enum Rule {
 
 /// Longest policy line that is read.
 const MAX_LINE: usize = 8 * 1024;
+
+/// The message key for a blacklist file that cannot be used. Keycloak has none: it fails to load such a realm.
+const BLACKLIST_UNAVAILABLE: &str = "invalidPasswordBlacklistUnavailableMessage";
 
 impl PasswordPolicy {
     /// Reads a policy line that is about to be stored.
@@ -125,8 +130,25 @@ impl PasswordPolicy {
     ///
     /// # Errors
     /// The first policy that it breaks.
-    pub fn check(&self, password: &str, subject: Subject<'_>) -> Result<(), Violation> {
-        self.rules.iter().try_for_each(|(_, rule)| rule.check(password, subject))
+    pub async fn check(&self, password: &str, subject: Subject<'_>) -> Result<(), Violation> {
+        for (_, rule) in &self.rules {
+            rule.check(password, subject).await?;
+        }
+        Ok(())
+    }
+
+    /// Checks that this node can use the blacklist file that the policy names, if any.
+    ///
+    /// # Errors
+    /// A sentence that names the file and its problem.
+    pub async fn check_files(&self) -> Result<(), String> {
+        for (name, rule) in &self.rules {
+            if let Rule::Blacklist(list) = rule {
+                let checked = list.check().await;
+                checked.map_err(|error| format!("The file of {name}({}) {error}", list.name()))?;
+            }
+        }
+        Ok(())
     }
 
     /// How many of the last passwords, the present one included, must not be used again.
@@ -214,6 +236,8 @@ impl Violation {
             "invalidPasswordNotEmailMessage" => "must not be equal to the email.",
             "invalidPasswordRegexPatternMessage" => "fails to match regex pattern(s).",
             "invalidPasswordHistoryMessage" => "must not be equal to any of last {0} passwords.",
+            "invalidPasswordBlacklistedMessage" => "password is blacklisted.",
+            BLACKLIST_UNAVAILABLE => "the password blacklist is unavailable. Contact your administrator.",
             _ => "new password does not match password policies.",
         };
         let argument = self.argument.map(|number| number.to_string()).unwrap_or_default();
@@ -222,7 +246,7 @@ impl Violation {
 }
 
 impl Rule {
-    fn check(&self, password: &str, subject: Subject<'_>) -> Result<(), Violation> {
+    async fn check(&self, password: &str, subject: Subject<'_>) -> Result<(), Violation> {
         let least = |is: fn(char) -> bool, least: i64| {
             i64::try_from(password.chars().filter(|c| is(*c)).count()).unwrap_or(i64::MAX) >= least
         };
@@ -251,6 +275,13 @@ impl Rule {
             ),
             Self::NotEmail => (!subject.email.is_some_and(same), "invalidPasswordNotEmailMessage", None),
             Self::Pattern(pattern) => (pattern.matches(password), "invalidPasswordRegexPatternMessage", None),
+            Self::Blacklist(list) => match list.contains(password).await {
+                Ok(is_listed) => (!is_listed, "invalidPasswordBlacklistedMessage", None),
+                Err(error) => {
+                    tracing::error!(file = list.name(), "new password rejected: the blacklist file {error}");
+                    (false, BLACKLIST_UNAVAILABLE, None)
+                }
+            },
             Self::Setting(_) | Self::HashAlgorithm(_) => (true, "", None),
             Self::Unkept => (false, "invalidPasswordGenericMessage", None),
         };
@@ -317,7 +348,8 @@ fn rule(name: Name, config: Option<&str>, patterns: usize) -> Result<Rule, Strin
         "hashIterations" => Rule::Setting(number(-1)?),
         "maxAuthAge" => Rule::Setting(number(300)?),
         "recoveryCodesWarningThreshold" => Rule::Setting(number(4)?),
-        _ => return Err("This server keeps no lists of forbidden passwords".to_owned()),
+        "passwordBlacklist" => Rule::Blacklist(Blacklist::named(config.unwrap_or_default())?),
+        _ => return Err("Not supported".to_owned()),
     })
 }
 
@@ -342,106 +374,4 @@ fn hash_algorithm(config: Option<&str>) -> Result<Rule, String> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const LINE: &str = "length(8) and digits(1) and upperCase(1) and lowerCase(1) and specialChars(1) and notUsername and \
-        notEmail and notContainsUsername and maxLength(20) and passwordHistory(2) and regexPattern(^[^x]*$)";
-
-    fn broken(password: &str, username: &str, email: Option<&str>) -> Option<&'static str> {
-        let policy = PasswordPolicy::parse(LINE).expect("the line is right");
-        policy.check(password, Subject { username, email }).err().map(|violation| violation.key)
-    }
-
-    #[test]
-    fn the_first_violation_is_keycloaks() {
-        assert_eq!(broken("Aa1!", "min", None), Some("invalidPasswordMinLengthMessage"));
-        assert_eq!(broken("Aaaaaaa!", "min", None), Some("invalidPasswordMinDigitsMessage"));
-        assert_eq!(broken("aaaaaaa1!", "min", None), Some("invalidPasswordMinUpperCaseCharsMessage"));
-        assert_eq!(broken("AAAAAAA1!", "min", None), Some("invalidPasswordMinLowerCaseCharsMessage"));
-        assert_eq!(broken("Aaaaaaa1", "min", None), Some("invalidPasswordMinSpecialCharsMessage"));
-        assert_eq!(broken("min", "min", None), Some("invalidPasswordNotContainsUsernameMessage"));
-        assert_eq!(broken("a", "polv", None), Some("invalidPasswordMinSpecialCharsMessage"));
-        assert_eq!(broken("Aa1!Aa1!Aa1!Aa1!Aa1!Aa1!", "min", None), Some("invalidPasswordMaxLengthMessage"));
-        assert_eq!(broken("xAaaaaa1!", "min", None), Some("invalidPasswordRegexPatternMessage"));
-        assert_eq!(broken("Aaaaaa1!", "min", None), None);
-    }
-
-    #[test]
-    fn sentences_are_keycloaks() {
-        let policy = PasswordPolicy::parse("length").expect("a policy without a number has its default");
-
-        let violation = policy.check("abc", Subject::default()).expect_err("it is too short");
-
-        assert_eq!(violation.to_string(), "Invalid password: minimum length 8.");
-        assert_eq!(
-            Violation::history(2).sentence(),
-            "Invalid password: must not be equal to any of last 2 passwords."
-        );
-    }
-
-    #[test]
-    fn a_bad_line_is_refused_in_keycloaks_words() {
-        let refused = |line: &str| PasswordPolicy::parse(line).expect_err(line);
-
-        assert_eq!(refused("nope(1)"), "Password policy not found");
-        assert_eq!(refused("length(x)"), "Invalid config for length: Not a valid number");
-        assert_eq!(refused("length(8)and digits"), "Invalid config for length: Not a valid number");
-        assert_eq!(
-            refused("regexPattern([)"),
-            "Invalid config for regexPattern: Not a valid regular expression"
-        );
-        assert_eq!(refused("regexPattern"), "Invalid config for regexPattern: Config required");
-        assert_eq!(
-            refused("regexPattern(a and b)"),
-            "Invalid config for regexPattern: White space not acepted"
-        );
-        assert_eq!(
-            refused("hashAlgorithm(nope)"),
-            "Invalid config for hashAlgorithm: Password hashing provider not found"
-        );
-        assert!(refused("passwordBlacklist(x.txt)").starts_with("Invalid config for passwordBlacklist"));
-    }
-
-    #[test]
-    fn a_stored_policy_that_cannot_be_kept_lets_nothing_through() {
-        let policy = PasswordPolicy::of(Some("passwordBlacklist(x.txt)"));
-
-        assert_eq!(policy.check("anything", Subject::default()), Err(Violation::generic()));
-        assert_eq!(PasswordPolicy::of(None).check("", Subject::default()), Ok(()));
-    }
-
-    #[test]
-    fn settings_are_read() {
-        let policy = PasswordPolicy::parse(
-            "hashAlgorithm(pbkdf2-sha256) and hashIterations(1000) and passwordAge and passwordHistory(-1)",
-        )
-        .expect("the line is right");
-
-        assert_eq!(policy.hash_algorithm(), Some("pbkdf2-sha256"));
-        assert_eq!(policy.hash_iterations(), Some(1000));
-        assert_eq!(policy.age_days(), Some(30));
-        assert_eq!(policy.history(), None);
-    }
-
-    #[test]
-    fn names_are_compared_without_case() {
-        let policy = PasswordPolicy::parse("notUsername and notEmail").expect("the line is right");
-        let alice = Subject { username: "alice", email: Some("alice@example.com") };
-
-        assert_eq!(policy.check("ALICE", alice).map_err(|v| v.key), Err("invalidPasswordNotUsernameMessage"));
-        assert_eq!(
-            policy.check("Alice@example.com", alice).map_err(|v| v.key),
-            Err("invalidPasswordNotEmailMessage")
-        );
-    }
-
-    #[test]
-    fn patterns_that_are_too_large_together_let_nothing_through() {
-        let line = |count| vec!["regexPattern(.{1,5000})"; count].join(" and ");
-        let check = |count| PasswordPolicy::of(Some(&line(count))).check("a", Subject::default());
-
-        assert_eq!((check(2), check(20)), (Ok(()), Err(Violation::generic())));
-        assert!(PasswordPolicy::parse(&line(20)).is_err());
-    }
-}
+mod tests;

@@ -281,7 +281,7 @@ async fn the_report_tells_what_refuses_from_what_is_gone_without() {
     let says = |lines: &[String], parts: &[&str]| {
         lines.len() == parts.len() && lines.iter().zip(parts).all(|(line, part)| line.contains(part))
     };
-    assert!(says(&report.unbuilt, &["client-x509", "passwordBlacklist(x.txt)", "foo(3)"]), "{report}");
+    assert!(says(&report.unbuilt, &["client-x509", "foo(3)", "passwordBlacklist(x.txt)"]), "{report}");
     assert!(says(&report.ignored, &["linked", "java-keystore", "kafka", "script-x.js"]), "{report}");
     assert!(plain.unbuilt.is_empty() && plain.ignored.is_empty(), "{plain}");
 }

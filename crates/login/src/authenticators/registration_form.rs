@@ -39,7 +39,7 @@ pub(super) async fn verify(
     };
     let password = (parts.password == Password::OnForm).then(|| form.get("password").unwrap_or_default());
     if let Some(password) = password {
-        faults.extend(password_fault(journey, &values, form, password));
+        faults.extend(password_fault(journey, &values, form, password).await);
     }
     if let Some(invited) = &journey.invited
         && !values.get("email").and_then(|emails| emails.first()).is_some_and(|email| invited.is_for(email))
@@ -123,7 +123,7 @@ fn typed(journey: &Journey, form: &Fields) -> MultiAttributes {
         .collect()
 }
 
-fn password_fault(
+async fn password_fault(
     journey: &Journey,
     values: &MultiAttributes,
     form: &Fields,
@@ -137,7 +137,7 @@ fn password_fault(
         return Some(fault("password-confirm", "invalidPasswordConfirmMessage"));
     }
     let realm = &journey.browser.realm;
-    let checked = journey.core().check_registration_password(realm, values, &Secret::new(password));
+    let checked = journey.core().check_registration_password(realm, values, &Secret::new(password)).await;
     let violation = checked.err()?;
     let params = violation.argument.map(|number| number.to_string().into()).into_iter().collect();
     Some(Fault { field: "password".into(), message: violation.key.into(), params })
