@@ -198,7 +198,8 @@ pub(crate) fn core_over(
     keys: DataKeys,
 ) -> anyhow::Result<Core> {
     let hasher = Hasher::start().context("no threads for password hashing")?;
-    let outbound = Outbound::new(config.mode == Mode::Dev).context("no client for outbound requests")?;
+    let outbound = Outbound::with(config.outbound.guard(config.mode), config.outbound.recaptcha())
+        .context("no client for outbound requests")?;
     let copies = Copies::open(&config.general.data_dir.join("copies"), &keys);
     Ok(Core::with_copies(store, cluster, hasher, keys, outbound, copies))
 }

@@ -351,6 +351,7 @@ impl Settings {
 /// A flag and the setting behind it.
 struct Flag {
     name: String,
+    aliases: Vec<String>,
     field: &'static Field,
     help: String,
 }
@@ -359,7 +360,12 @@ static FLAGS: LazyLock<Vec<Flag>> = LazyLock::new(|| {
     let flag = |field: &'static Field| {
         let text = field.text();
         let sentence = text.split("\n\n").next().unwrap_or_default().trim_end_matches('.');
-        Flag { name: field.flag(), field, help: format!("{sentence} [env: {}]", field.variable()) }
+        Flag {
+            name: field.flag(),
+            aliases: field.spi_flags(),
+            field,
+            help: format!("{sentence} [env: {}]", field.variable()),
+        }
     };
     fields().map(flag).collect()
 });
@@ -374,6 +380,7 @@ impl Args for Settings {
         FLAGS.iter().fold(command.arg(file), |command, flag| {
             let arg = Arg::new(flag.name.as_str())
                 .long(flag.name.as_str())
+                .aliases(flag.aliases.iter().map(String::as_str))
                 .value_name("VALUE")
                 .allow_hyphen_values(false)
                 .hide_short_help(true)

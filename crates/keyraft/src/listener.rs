@@ -1,11 +1,12 @@
 //! A listening socket and the connections it takes.
 //!
 //! Strangers reach this before anything else, so everything is bounded: connections (further ones wait in the
-//! kernel's queue), the time of a TLS handshake and of a request's head, the head's size, how slowly a body may
+//! kernel's queue), the time without a request ([`Timeouts`]), a request head's size, how slowly a body may
 //! come, streams per HTTP/2 connection. A connection that fails or panics ends alone, and one that ends before
 //! its request was read to the end lingers, so that the refusal arrives. On stop, idle connections close at
 //! once and busy ones finish.
 
+mod activity;
 mod drain;
 mod exchange;
 mod linger;
@@ -13,6 +14,7 @@ mod linger;
 use std::{
     convert::Infallible,
     net::{IpAddr, SocketAddr},
+    pin::pin,
     sync::Arc,
     time::Duration,
 };
@@ -28,10 +30,7 @@ use http::{HeaderValue, Request, StatusCode, Version, header};
 use hyper::body::Incoming;
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
-    server::{
-        conn::auto::Builder,
-        graceful::{GracefulShutdown, Watcher},
-    },
+    server::conn::auto::Builder,
 };
 use keyraft_web::layers::Encrypted;
 use tokio::{
@@ -43,17 +42,15 @@ use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt as _;
 
 use self::{
+    activity::{Activity, Metered},
     drain::Drained,
     exchange::{Exchange, Paced},
     linger::Lingering,
 };
 use crate::shutdown::Stop;
 
-/// A TLS handshake that takes longer is given up.
-const HANDSHAKE: Duration = Duration::from_secs(10);
-/// A request's head must be complete by then. It also ends idle connections, so it is longer than the minute
-/// for which load balancers keep theirs: else they would send a request into a connection that just closed.
-const HEAD: Duration = Duration::from_secs(75);
+/// How long an HTTP/2 client has to acknowledge GOAWAY before its idle connection is dropped.
+const GOAWAY_GRACE: Duration = Duration::from_secs(1);
 /// A request's head of more bytes is refused.
 const MAX_HEAD: usize = 64 * 1_024;
 /// Requests at once in one HTTP/2 connection.
@@ -61,10 +58,22 @@ const MAX_STREAMS: u32 = 128;
 /// Pause after the kernel refused a connection for want of files: trying at once would only burn time.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+/// How long a client may keep a connection without using it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timeouts {
+    /// From accepting the connection to the end of its first request head.
+    pub first_request: Duration,
+    /// From a response to the end of the next request head.
+    pub idle: Duration,
+    /// How long a request body may pause or fall behind the minimum rate.
+    pub body: Duration,
+}
+
 /// A bound socket.
 pub(crate) struct Listener {
     socket: TcpListener,
     tls: Option<TlsAcceptor>,
+    timeouts: Timeouts,
 }
 
 impl Listener {
@@ -72,11 +81,16 @@ impl Listener {
     ///
     /// # Errors
     /// The address is taken, or not of this machine.
-    pub(crate) async fn bind(host: IpAddr, port: u16, tls: Option<TlsAcceptor>) -> anyhow::Result<Self> {
+    pub(crate) async fn bind(
+        host: IpAddr,
+        port: u16,
+        tls: Option<TlsAcceptor>,
+        timeouts: Timeouts,
+    ) -> anyhow::Result<Self> {
         let address = SocketAddr::new(host, port);
         let socket =
             TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))?;
-        Ok(Self { socket, tls })
+        Ok(Self { socket, tls, timeouts })
     }
 
     /// Where it listens; tells the port when any free one was asked for.
@@ -89,7 +103,6 @@ impl Listener {
 
     /// Takes connections until `stop`, then lets those that are busy finish within `patience`.
     pub(crate) async fn serve(self, router: Router, max_connections: u32, stop: Stop, patience: Duration) {
-        let graceful = GracefulShutdown::new();
         let slots = Arc::new(Semaphore::new(max_connections as usize));
         loop {
             let slot = tokio::select! {
@@ -107,7 +120,13 @@ impl Listener {
                     }
                 },
             };
-            let connection = Connection { peer, router: router.clone(), watcher: graceful.watcher() };
+            let connection = Connection {
+                peer,
+                router: router.clone(),
+                stop: stop.clone(),
+                timeouts: self.timeouts,
+                activity: Activity::new(self.timeouts),
+            };
             let tls = self.tls.clone();
             tokio::spawn(async move {
                 connection.take(stream, tls).await;
@@ -115,7 +134,7 @@ impl Listener {
             });
         }
         drop(self.socket);
-        if tokio::time::timeout(patience, graceful.shutdown()).await.is_err() {
+        if tokio::time::timeout(patience, slots.acquire_many(max_connections)).await.is_err() {
             tracing::warn!("requests that took longer than {patience:?} were cut off");
         }
     }
@@ -125,7 +144,9 @@ impl Listener {
 struct Connection {
     peer: SocketAddr,
     router: Router,
-    watcher: Watcher,
+    stop: Stop,
+    timeouts: Timeouts,
+    activity: Activity,
 }
 
 impl Connection {
@@ -135,7 +156,7 @@ impl Connection {
         let exchange = Exchange::default();
         let stream = Lingering::new(stream, exchange.clone());
         let Some(tls) = tls else { return self.speak(stream, exchange, false).await };
-        match tokio::time::timeout(HANDSHAKE, tls.accept(stream)).await {
+        match tokio::time::timeout(self.timeouts.first_request, tls.accept(stream)).await {
             Ok(Ok(stream)) => self.speak(stream, exchange, true).await,
             Ok(Err(error)) => tracing::debug!(peer = %self.peer, "no TLS handshake: {error}"),
             Err(_) => tracing::debug!(peer = %self.peer, "the TLS handshake took too long"),
@@ -148,13 +169,15 @@ impl Connection {
         exchange: Exchange,
         encrypted: bool,
     ) {
-        let Self { peer, router, watcher } = self;
+        let Self { peer, router, stop, timeouts, activity } = self;
+        let (stream, requests) = (Metered { stream, activity: activity.clone() }, activity.clone());
         let service = hyper::service::service_fn(move |request: Request<Incoming>| {
+            let in_progress = requests.begin_request();
             let is_too_large = head_size(&request) > MAX_HEAD;
             let (exchange, version) = (exchange.clone(), request.version());
             let mut request = request.map(|body| match version {
-                Version::HTTP_2 => Body::new(Paced::new(Drained::new(body), exchange.clone())),
-                _ => Body::new(Paced::new(body, exchange.clone())),
+                Version::HTTP_2 => Body::new(Paced::new(Drained::new(body), exchange.clone(), timeouts.body)),
+                _ => Body::new(Paced::new(body, exchange.clone(), timeouts.body)),
             });
             request.extensions_mut().insert(ConnectInfo(peer));
             if encrypted {
@@ -164,6 +187,7 @@ impl Connection {
             async move {
                 let answered: Result<_, Infallible> =
                     if is_too_large { Ok(head_too_large()) } else { router.oneshot(request).await };
+                drop(in_progress);
                 answered.map(|mut response| {
                     // The connection is closed behind an answer that came before its request was read. Unless it is
                     // told, a client may have put its next request on it by then.
@@ -175,18 +199,36 @@ impl Connection {
             }
         });
         let mut builder = Builder::new(TokioExecutor::new());
-        builder.http1().timer(TokioTimer::new()).header_read_timeout(HEAD).max_buf_size(MAX_HEAD);
+        // Hyper's own timeout would start only after the protocol is detected, and HTTP/2 has none.
+        builder.http1().header_read_timeout(None).max_buf_size(MAX_HEAD);
         builder
             .http2()
             .timer(TokioTimer::new())
             .max_concurrent_streams(MAX_STREAMS)
-            .max_header_list_size(u32::try_from(MAX_HEAD).unwrap_or(u32::MAX))
-            .keep_alive_interval(HEAD)
-            .keep_alive_timeout(HANDSHAKE);
-        let connection = builder.serve_connection(TokioIo::new(stream), service).into_owned();
-        if let Err(error) = watcher.watch(connection).await {
-            tracing::debug!(%peer, "the connection ended early: {error}");
+            .max_header_list_size(u32::try_from(MAX_HEAD).unwrap_or(u32::MAX));
+        let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service).into_owned());
+        tokio::select! {
+            biased;
+            ended = &mut connection => return log_end(peer, ended),
+            () = stop.wanted() => {}
+            () = activity.timed_out() => tracing::debug!(%peer, "closing an idle connection"),
         }
+        connection.as_mut().graceful_shutdown();
+        // A graceful shutdown waits for the client, which may never finish its request head or read its response.
+        let stalled = async {
+            tokio::time::sleep(GOAWAY_GRACE).await;
+            activity.timed_out().await;
+        };
+        tokio::select! {
+            ended = connection => log_end(peer, ended),
+            () = stalled => tracing::debug!(%peer, "dropping a stalled connection"),
+        }
+    }
+}
+
+fn log_end(peer: SocketAddr, ended: Result<(), axum::BoxError>) {
+    if let Err(error) = ended {
+        tracing::debug!(%peer, "the connection ended early: {error}");
     }
 }
 

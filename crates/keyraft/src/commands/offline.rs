@@ -19,6 +19,7 @@ use crate::{
 pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
     let mut loaded = Config::load(Mode::Dev, &settings.sources())?;
     telemetry::start_logging(&loaded.config.log);
+    loaded.config.use_blacklists_folder();
     for warning in &loaded.warnings {
         complain(&format!("warning: {}", warning.escape_debug()));
     }

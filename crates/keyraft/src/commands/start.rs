@@ -18,7 +18,7 @@ use crate::{
     config::{Config, Mode},
     control,
     dev::{self, FirstAdministrator},
-    listener::Listener,
+    listener::{Listener, Timeouts},
     management,
     readiness::Readiness,
     shutdown::{Signals, Stop, on_signal},
@@ -36,6 +36,7 @@ pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
     let loaded = Config::load(mode, &options.settings.sources())?;
     let mut config = loaded.config;
     telemetry::start_logging(&config.log);
+    config.use_blacklists_folder();
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");
     }
@@ -75,16 +76,21 @@ impl Doors {
     async fn open(config: &Config) -> anyhow::Result<Self> {
         let certificate = Certificate::open(&config.https)?;
         let tls = certificate.as_ref().map(Certificate::acceptor).transpose()?;
+        let timeouts = Timeouts {
+            first_request: config.http.first_request_timeout,
+            idle: config.http.idle_timeout,
+            body: config.http.body_timeout,
+        };
         let mut http = Vec::new();
         if config.http.enabled {
-            http.push((Listener::bind(config.http.host, config.http.port, None).await?, "http"));
+            http.push((Listener::bind(config.http.host, config.http.port, None, timeouts).await?, "http"));
         }
         if tls.is_some() {
-            http.push((Listener::bind(config.http.host, config.https.port, tls).await?, "https"));
+            http.push((Listener::bind(config.http.host, config.https.port, tls, timeouts).await?, "https"));
         }
         let management = if config.management.is_on() {
             let host = config.management.host.unwrap_or(config.http.host);
-            Some(Listener::bind(host, config.management.port, None).await?)
+            Some(Listener::bind(host, config.management.port, None, timeouts).await?)
         } else {
             None
         };

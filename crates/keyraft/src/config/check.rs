@@ -2,6 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "runs before anything is served")]
 
+use std::time::Duration;
+
 use keyraft_crypto::seal::MasterKeys;
 
 use super::{Config, Mode, PublicUrl, check_cluster, problem::Problem};
@@ -12,6 +14,7 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
     check_hostname(config, problems, warnings);
     check_https(config, problems);
     check_ports(config, problems);
+    check_timeouts(config, problems);
     check_master_key(config, problems);
     check_cluster::check(config, problems);
     if config.proxy.headers.is_none() && !config.proxy.trusted_addresses.is_empty() {
@@ -21,6 +24,18 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
             "is set, but no headers of a proxy count",
             remedy,
         ));
+    }
+}
+
+fn check_timeouts(config: &Config, problems: &mut Vec<Problem>) {
+    for (setting, timeout) in [
+        ("http.first_request_timeout", config.http.first_request_timeout),
+        ("http.idle_timeout", config.http.idle_timeout),
+        ("http.body_timeout", config.http.body_timeout),
+    ] {
+        if timeout.is_zero() || timeout > Duration::from_hours(24) {
+            problems.push(Problem::new(setting, "is out of range", "Set a duration from 1ms to 24h."));
+        }
     }
 }
 

@@ -200,11 +200,13 @@ const ADVICE: [(&str, &str); 9] = [
     ("LOG_FILE", "logs go to standard error"),
 ];
 
-/// Whether Keycloak has, or had, an option of this environment name.
+/// Whether Keycloak has, or had, an option of this environment name that no setting reads.
 pub(crate) fn is_option(name: &str) -> bool {
     let Some(option) = name.strip_prefix("KC_") else { return false };
     let families = ["SPI_", "FEATURE_", "LOG_LEVEL_", "DB_KIND_", "DB_URL_FULL_", "TELEMETRY_HEADER_"];
-    UNUSED.binary_search(&option).is_ok() || families.iter().any(|family| option.starts_with(family))
+    let is_used = || super::sources::fields().any(|field| field.keycloak.contains(&name));
+    UNUSED.binary_search(&option).is_ok()
+        || (families.iter().any(|family| option.starts_with(family)) && !is_used())
 }
 
 /// The sentence that says why `name` counts for nothing.

@@ -16,6 +16,8 @@ mod jdbc;
 mod keycloak;
 mod log;
 mod management;
+mod outbound;
+mod password_policy;
 mod problem;
 mod production;
 mod proxy;
@@ -35,6 +37,8 @@ pub(crate) use self::{
     http::{Http, Https},
     log::{Log, LogFormat, LogLevels},
     management::Management,
+    outbound::Outbound,
+    password_policy::PasswordPolicy,
     problem::{Problem, Problems},
     proxy::Proxy,
     sources::Sources,
@@ -65,6 +69,10 @@ pub(crate) struct Config {
     pub https: Https,
     /// The proxy in front.
     pub proxy: Proxy,
+    /// Connections that this node opens.
+    pub outbound: Outbound,
+    /// Files that password policies read.
+    pub password_policy: PasswordPolicy,
     /// The port for probes and metrics.
     pub management: Management,
     /// Where durable data lives.
@@ -91,13 +99,15 @@ pub(crate) struct Loaded {
 }
 
 /// The table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 10] {
+pub(crate) fn sections() -> [&'static Section; 12] {
     [
         General::SECTION,
         Hostname::SECTION,
         Http::SECTION,
         Https::SECTION,
         Proxy::SECTION,
+        Outbound::SECTION,
+        PasswordPolicy::SECTION,
         Management::SECTION,
         Database::SECTION,
         Cluster::SECTION,
@@ -119,6 +129,8 @@ impl Config {
             http: Http::read(v, mode, p),
             https: Https::read(v, mode, p),
             proxy: Proxy::read(v, mode, p),
+            outbound: Outbound::read(v, mode, p),
+            password_policy: PasswordPolicy::read(v, mode, p),
             management: Management::read(v, mode, p),
             database: Database::read(v, mode, p),
             cluster: Cluster::read(v, mode, p),
@@ -139,6 +151,12 @@ impl Config {
             production::check(&loaded.config, &mut loaded.problems);
         }
         if loaded.problems.is_empty() { Ok(loaded) } else { Err(Problems(loaded.problems)) }
+    }
+
+    /// Makes password policies read their blacklists from the configured folder.
+    pub(crate) fn use_blacklists_folder(&self) {
+        let folder = self.password_policy.blacklists_folder(&self.general.data_dir);
+        keyraft_core::policies::blacklist::set_folder(folder);
     }
 
     /// Where to connect for durable data.

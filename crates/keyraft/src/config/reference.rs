@@ -68,12 +68,14 @@ fn row(field: &Field) -> String {
 pub(crate) fn show(loaded: &Loaded) -> String {
     let config = &loaded.config;
     let values = &loaded.values;
-    let sections: [Vec<Shown>; 10] = [
+    let sections: [Vec<Shown>; 12] = [
         config.general.show(values),
         config.hostname.show(values),
         config.http.show(values),
         config.https.show(values),
         config.proxy.show(values),
+        config.outbound.show(values),
+        config.password_policy.show(values),
         config.management.show(values),
         config.database.show(values),
         config.cluster.show(values),

@@ -60,6 +60,13 @@ impl Field {
         self.env.to_ascii_lowercase().replace('_', "-")
     }
 
+    /// The flags of Keycloak's provider options (`--spi-…`) that mean the same, without their leading dashes.
+    pub(crate) fn spi_flags(&self) -> Vec<String> {
+        let options = self.keycloak.iter().filter_map(|name| name.strip_prefix("KC_"));
+        let options = options.filter(|option| option.starts_with("SPI_"));
+        options.map(|option| option.to_ascii_lowercase().replace('_', "-")).collect()
+    }
+
     /// The default that counts in `mode`.
     pub(crate) fn default_in(&self, mode: Mode) -> &'static str {
         if mode == Mode::Dev { self.dev_default } else { self.default }

@@ -14,8 +14,6 @@ use std::{
 use hyper::body::{Body, Bytes, Frame, SizeHint};
 use tokio::time::{Instant, Sleep};
 
-/// A body may take this long, and longer only by what it brings at [`MIN_RATE`].
-const PATIENCE: Duration = Duration::from_secs(30);
 /// Bytes in a second. Slower bodies are those of callers who want to occupy connections.
 const MIN_RATE: usize = 500;
 
@@ -51,7 +49,10 @@ impl Exchange {
 pub(super) struct Paced<B> {
     body: B,
     exchange: Exchange,
+    /// How long the body may pause, or fall behind [`MIN_RATE`].
+    timeout: Duration,
     began: Instant,
+    last_frame: Instant,
     received: usize,
     patience: Option<Pin<Box<Sleep>>>,
 }
@@ -63,15 +64,17 @@ struct TooSlow;
 
 impl<B: Body<Data = Bytes> + Unpin> Paced<B> {
     /// The body of a request that has just begun.
-    pub(super) fn new(body: B, exchange: Exchange) -> Self {
+    pub(super) fn new(body: B, exchange: Exchange, timeout: Duration) -> Self {
         if body.is_end_stream() {
             exchange.settle();
         }
-        Self { body, exchange, began: Instant::now(), received: 0, patience: None }
+        let began = Instant::now();
+        Self { body, exchange, timeout, began, last_frame: began, received: 0, patience: None }
     }
 
     fn deadline(&self) -> Instant {
-        self.began + PATIENCE + Duration::from_secs((self.received / MIN_RATE) as u64)
+        let at_min_rate = self.began + Duration::from_secs((self.received / MIN_RATE) as u64);
+        at_min_rate.min(self.last_frame) + self.timeout
     }
 
     /// Ready once the caller took too long.
@@ -102,6 +105,7 @@ where
         };
         if let Some(Ok(frame)) = &frame {
             self.received += frame.data_ref().map_or(0, Bytes::len);
+            self.last_frame = Instant::now();
         }
         if frame.is_none() || self.body.is_end_stream() {
             self.exchange.settle();
