@@ -27,7 +27,7 @@ pub use confirm_link::ConfirmLinkPage;
 pub use consent::{ConsentPage, ConsentScope};
 pub use device::DevicePage;
 pub use interrupted::{AlreadySignedInPage, ExpiredPage};
-pub use registration::{NewPassword, RegistrationPage};
+pub use registration::{NewPassword, RecaptchaWidget, RegistrationPage};
 pub use reset_password::ResetPasswordPage;
 pub use select_authenticator::{Alternative, SelectAuthenticatorPage};
 pub use sign_in::{PasswordPage, Remember, UsernamePage, UsernamePasswordPage, wrong_credentials};

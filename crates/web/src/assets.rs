@@ -32,6 +32,8 @@ pub enum Asset {
     SubmitScript,
     /// Follows the link of the sign-out page once every application was told.
     SignOutScript,
+    /// Sends the registration form after an invisible reCAPTCHA.
+    RecaptchaScript,
     /// The mark, as the icon of the browser's tab.
     Mark,
 }
@@ -60,6 +62,7 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
         file("sign-in.js", js, include_str!("../../../web/scripts/signin.js").into()),
         file("submit.js", js, include_str!("../../../web/scripts/submit.js").into()),
         file("sign-out.js", js, include_str!("../../../web/scripts/signout.js").into()),
+        file("recaptcha.js", js, include_str!("../../../web/scripts/recaptcha.js").into()),
         file("mark.svg", "image/svg+xml", include_str!("../../../web/icons/mark.svg").into()),
     ]
 });
@@ -151,6 +154,7 @@ mod tests {
             (Asset::SignInScript, "sign-in.js", 4_096),
             (Asset::SubmitScript, "submit.js", 512),
             (Asset::SignOutScript, "sign-out.js", 1_024),
+            (Asset::RecaptchaScript, "recaptcha.js", 512),
             (Asset::Mark, "mark.svg", 512),
         ];
         assert_eq!(budgets.len(), FILES.len());

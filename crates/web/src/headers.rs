@@ -21,6 +21,8 @@ pub enum ContentPolicy {
     StaysHere,
     /// A page that loads frames of these origins, such as front-channel logout.
     Frames(Vec<String>),
+    /// A page with a reCAPTCHA from this origin. Only the paths that Google documents are allowed.
+    Recaptcha(&'static str),
     /// A page that any site may frame, with our files and inline script: the session iframe.
     SessionFrame,
 }
@@ -112,15 +114,24 @@ impl BrowserHeaders {
     /// The content policy of one of our pages. Inline script and style never run, so markup that slips
     /// into a page does nothing.
     fn page_policy(&self, policy: &ContentPolicy) -> HeaderValue {
+        let mut scripts = String::new();
         let extra = match policy {
+            ContentPolicy::Recaptcha(origin) => {
+                scripts = format!(
+                    " {origin}/recaptcha/ https://www.gstatic.com/recaptcha/ https://www.gstatic.cn/recaptcha/"
+                );
+                format!(
+                    " frame-src {origin}/recaptcha/ https://recaptcha.google.com/recaptcha/; connect-src {origin}/recaptcha/;"
+                )
+            }
             ContentPolicy::StaysHere => " form-action 'self';".to_owned(),
             ContentPolicy::Frames(origins) => format!(" frame-src 'self' {};", origins.join(" ")),
             ContentPolicy::Page | ContentPolicy::SessionFrame => String::new(),
         };
         let ancestors = &self.frame_ancestors;
         let text = format!(
-            "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self' data:; base-uri 'none';\
-             {extra}{ancestors}"
+            "default-src 'none'; style-src 'self'; script-src 'self'{scripts}; img-src 'self' data:; \
+             base-uri 'none';{extra}{ancestors}"
         );
         HeaderValue::try_from(text).unwrap_or(STRICTEST)
     }

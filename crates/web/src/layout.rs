@@ -223,6 +223,11 @@ impl<'a> Frame<'a> {
         self.asset(Asset::SignOutScript)
     }
 
+    /// The URL of the script that sends a form after an invisible reCAPTCHA.
+    pub fn recaptcha_script(&self) -> String {
+        self.asset(Asset::RecaptchaScript)
+    }
+
     /// The address of the tab's icon.
     pub fn mark(&self) -> String {
         self.asset(Asset::Mark)

@@ -1,6 +1,7 @@
 //! `registration-page-form`: creates an account, with the form actions of its sub-flow.
 
 mod parts;
+mod recaptcha;
 
 use axum::response::Response;
 use keyraft_core::{Error, registration::FirstPassword, required_actions::Action, user_profile::Fault};
@@ -31,6 +32,17 @@ pub(super) async fn verify(
         return Ok(Some(journey.refuse(&Refusal::NoWay).await));
     }
     let given = typed(journey, form);
+    let ip = journey.browser.origin.client_ip.to_string();
+    // Checked first and reported alone, so that a bot cannot probe for usernames.
+    let token = form.get("g-recaptcha-response").unwrap_or_default();
+    for recaptcha in &parts.recaptchas {
+        let message = match recaptcha {
+            Some(recaptcha) if recaptcha.accepts(&core.outbound, token, &ip).await => continue,
+            Some(_) => "recaptchaFailed",
+            None => "recaptchaNotConfigured",
+        };
+        return again(journey, prompt, given, vec![fault("g-recaptcha-response", message)]).await;
+    }
     let scopes = journey.scope_names();
     let checked = core.check_registration(&realm, &given, &scopes).await?;
     let (mut values, mut faults) = match checked {
@@ -63,7 +75,6 @@ pub(super) async fn verify(
     if !faults.is_empty() {
         return again(journey, prompt, given, faults).await;
     }
-    let ip = journey.browser.origin.client_ip.to_string();
     let invitation = journey.invited.as_ref().map(|invited| invited.invitation.clone());
     let told = told(&given);
     let first_password = match parts.password {

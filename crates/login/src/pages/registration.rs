@@ -32,6 +32,19 @@ impl NewPassword<'_> {
     }
 }
 
+/// The reCAPTCHA of a registration form.
+#[derive(Clone, Debug)]
+pub struct RecaptchaWidget<'a> {
+    /// The URL of Google's script.
+    pub script: String,
+    /// The site key.
+    pub site_key: &'a str,
+    /// The action name that the token is issued for.
+    pub action: &'a str,
+    /// Whether it is bound to the button (v3) instead of shown as a checkbox (v2).
+    pub is_invisible: bool,
+}
+
 /// Asks for a profile and a password.
 #[derive(Debug, Template)]
 #[template(path = "login/registration.html")]
@@ -56,6 +69,8 @@ pub struct RegistrationPage<'a> {
     pub asks_terms: bool,
     /// What is wrong with that.
     pub terms_error: Option<String>,
+    /// The reCAPTCHA, if the flow has one.
+    pub recaptcha: Option<RecaptchaWidget<'a>>,
     /// Back to where one signs in.
     pub back: &'a str,
 }
@@ -63,6 +78,10 @@ pub struct RegistrationPage<'a> {
 impl RegistrationPage<'_> {
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
+    }
+
+    fn has_invisible_recaptcha(&self) -> bool {
+        self.recaptcha.as_ref().is_some_and(|widget| widget.is_invisible)
     }
 
     /// The password stands behind what one signs in with.

@@ -232,6 +232,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         }),
         asks_terms: true,
         terms_error: None,
+        recaptcha: None,
         back: &reset,
     };
     let render = |page: Result<String, askama::Error>| page.unwrap();

@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use keyraft_model::FlowId;
-use keyraft_web::{Notice, Page, Tone};
+use keyraft_web::{Notice, Page, Tone, headers::ContentPolicy};
 
 use super::{Notice as Said, actions::profile_fields, client_name, frame, texts};
 use crate::{
@@ -54,6 +54,9 @@ pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said)
         let of_field = fields.iter().find(|field| field.name == fault.field);
         of_field.and_then(|field| field.error.clone()).or_else(|| said(&fault.field))
     });
+    let is_misconfigured = parts.recaptchas.iter().any(Option::is_none);
+    let first = first.or_else(|| is_misconfigured.then(|| t.get("recaptchaNotConfigured").into_owned()));
+    let recaptcha = parts.recaptchas.iter().flatten().next();
     let locale = realm.internationalization_enabled.then(|| t.lang());
     let page = RegistrationPage {
         t: &t,
@@ -66,7 +69,10 @@ pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said)
         password,
         asks_terms: parts.asks_terms,
         terms_error: said("termsAccepted"),
+        recaptcha: recaptcha.map(|recaptcha| recaptcha.widget(t.lang())),
         back: &journey.url("authenticate", None, false),
     };
-    Page::new(&page, &t).into_response()
+    let policy =
+        recaptcha.map_or(ContentPolicy::Page, |recaptcha| ContentPolicy::Recaptcha(recaptcha.origin));
+    Page::new(&page, &t).policy(policy).into_response()
 }

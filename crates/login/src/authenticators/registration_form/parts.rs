@@ -7,6 +7,7 @@ use keyraft_core::{
 };
 use keyraft_model::FlowId;
 
+use super::recaptcha::Recaptcha;
 use crate::flow::Flows;
 
 /// When a new user chooses their password.
@@ -23,15 +24,17 @@ pub(crate) enum Password {
 }
 
 /// What a registration form consists of.
-#[derive(Debug, Default)]
-pub(crate) struct Parts {
+#[derive(Default)]
+pub(crate) struct Parts<'a> {
     pub(crate) creates_user: bool,
     pub(crate) password: Password,
     pub(crate) asks_terms: bool,
+    /// One entry per reCAPTCHA action; `None` for one that is not configured.
+    pub(crate) recaptchas: Vec<Option<Recaptcha<'a>>>,
 }
 
-impl Parts {
-    pub(crate) fn of(realm: &RealmView, execution: &FlowId) -> Self {
+impl<'a> Parts<'a> {
+    pub(crate) fn of(realm: &'a RealmView, execution: &FlowId) -> Self {
         let flows = Flows::of(realm);
         let mut parts = Self::default();
         for part in flows.form_parts(execution) {
@@ -46,7 +49,8 @@ impl Parts {
                     let is_deferred = verifies_email(realm) && !is_forced;
                     parts.password = if is_deferred { Password::AfterVerification } else { Password::OnForm };
                 }
-                FormAction::Recaptcha | FormAction::RecaptchaEnterprise => parts.creates_user = false,
+                FormAction::Recaptcha => parts.recaptchas.push(Recaptcha::classic(config)),
+                FormAction::RecaptchaEnterprise => parts.recaptchas.push(Recaptcha::enterprise(config)),
             }
         }
         parts

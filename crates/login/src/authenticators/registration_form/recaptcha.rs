@@ -1,0 +1,155 @@
+//! `registration-recaptcha-action` and `registration-recaptcha-enterprise`: Google reCAPTCHA on the registration form.
+//!
+//! A missing configuration, an invalid token and an outage of the service all refuse the registration.
+
+use keyraft_core::{
+    flows::providers::Config,
+    outbound::{Outbound, OutboundError, UrlSource},
+};
+use keyraft_web::extract::query_value;
+use serde::{Deserialize, Serialize};
+
+use crate::pages::RecaptchaWidget;
+
+/// The longest token that is sent on for verification.
+const MAX_TOKEN_BYTES: usize = 16 * 1024;
+
+/// A complete reCAPTCHA configuration. It is not `Debug`, because it holds a secret.
+pub(crate) struct Recaptcha<'a> {
+    site_key: &'a str,
+    action: &'a str,
+    /// The origin of the script and of the classic API.
+    pub(crate) origin: &'static str,
+    is_invisible: bool,
+    api: Api<'a>,
+}
+
+enum Api<'a> {
+    Classic { secret: &'a str },
+    Enterprise { project: &'a str, key: &'a str, threshold: f64 },
+}
+
+impl<'a> Recaptcha<'a> {
+    /// `None` if the configuration is incomplete.
+    pub(super) fn classic(config: Config<'a>) -> Option<Self> {
+        // `secret` is the key's name in older realm exports.
+        Self::new(
+            config,
+            Api::Classic { secret: config.filled("secret.key").or_else(|| config.filled("secret"))? },
+        )
+    }
+
+    /// `None` if the configuration is incomplete.
+    pub(super) fn enterprise(config: Config<'a>) -> Option<Self> {
+        let threshold = config.filled("score.threshold")?.trim().parse().ok()?;
+        Self::new(
+            config,
+            Api::Enterprise {
+                project: config.filled("project.id")?,
+                key: config.filled("api.key")?,
+                threshold,
+            },
+        )
+    }
+
+    fn new(config: Config<'a>, api: Api<'a>) -> Option<Self> {
+        Some(Self {
+            site_key: config.filled("site.key")?,
+            action: config.filled("action").unwrap_or("register"),
+            origin: if config.flag("useRecaptchaNet") {
+                "https://www.recaptcha.net"
+            } else {
+                "https://www.google.com"
+            },
+            is_invisible: config.flag("recaptcha.v3"),
+            api,
+        })
+    }
+
+    /// The part that the page shows.
+    pub(crate) fn widget(&self, language: &str) -> RecaptchaWidget<'a> {
+        let file = if matches!(self.api, Api::Classic { .. }) { "api.js" } else { "enterprise.js" };
+        RecaptchaWidget {
+            script: format!("{}/recaptcha/{file}?hl={}", self.origin, query_value(language)),
+            site_key: self.site_key,
+            action: self.action,
+            is_invisible: self.is_invisible,
+        }
+    }
+
+    /// Whether the service accepts the token that the form carries.
+    pub(super) async fn accepts(&self, outbound: &Outbound, token: &str, ip: &str) -> bool {
+        if token.trim().is_empty() || token.len() > MAX_TOKEN_BYTES {
+            return false;
+        }
+        let verdict = self.ask(outbound, token, ip).await;
+        verdict.inspect_err(|error| tracing::warn!(%error, "reCAPTCHA verification failed")).unwrap_or(false)
+    }
+
+    async fn ask(&self, outbound: &Outbound, token: &str, ip: &str) -> Result<bool, OutboundError> {
+        let urls = outbound.recaptcha();
+        match self.api {
+            Api::Classic { secret } => {
+                let url =
+                    format!("{}/recaptcha/api/siteverify", urls.verify.as_deref().unwrap_or(self.origin));
+                let form = [("secret", secret), ("response", token), ("remoteip", ip)];
+                let answer: Verification =
+                    outbound.post_form_for_json(&url, UrlSource::Operator, &form).await?;
+                Ok(answer.success)
+            }
+            Api::Enterprise { project, key, threshold } => {
+                let base = urls.enterprise.as_deref().unwrap_or("https://recaptchaenterprise.googleapis.com");
+                let url = format!(
+                    "{base}/v1/projects/{}/assessments?key={}",
+                    query_value(project),
+                    query_value(key)
+                );
+                let request = AssessmentRequest {
+                    event: Event { token, site_key: self.site_key, expected_action: self.action },
+                };
+                let answer: Assessment = outbound.post_json(&url, UrlSource::Operator, &request).await?;
+                let TokenProperties { valid, action } = answer.token_properties;
+                Ok(valid && action == self.action && answer.risk_analysis.score >= threshold)
+            }
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct Verification {
+    success: bool,
+}
+
+#[derive(Serialize)]
+struct AssessmentRequest<'a> {
+    event: Event<'a>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Event<'a> {
+    token: &'a str,
+    site_key: &'a str,
+    expected_action: &'a str,
+}
+
+/// The API omits fields that have their default value.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Assessment {
+    token_properties: TokenProperties,
+    risk_analysis: RiskAnalysis,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct TokenProperties {
+    valid: bool,
+    action: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RiskAnalysis {
+    score: f64,
+}
