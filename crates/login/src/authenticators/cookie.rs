@@ -24,5 +24,6 @@ pub(super) fn authenticate(context: &mut Context<'_>) -> Outcome {
     let mut organization_steps = context.tree.steps_of(Authenticator::Organization);
     context.completion.requires_membership |= session.is_for_organization
         && organization_steps.any(|step| organization::requires_membership(step.config, context.facts.realm));
+    context.completion.is_single_sign_on = true;
     Outcome::Success
 }

@@ -8,9 +8,10 @@ use crate::authenticators::session_limits::SessionLimits;
 ///
 /// Steps have no side effects while the flow runs, because the user is not authenticated until it ends.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent results of different steps")]
 pub struct Completion {
-    /// What the steps verified, in order: see `Provider::verifies`. Empty if a session was enough.
-    pub verified: Vec<&'static str>,
+    /// Whether the login rests on the browser's session, and so does not renew `auth_time`.
+    pub is_single_sign_on: bool,
     /// The level of authentication; `None` if the flow has no levels.
     pub level: Option<i64>,
     /// The levels that were reached in this login, to be noted in the session.

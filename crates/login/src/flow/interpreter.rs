@@ -69,6 +69,7 @@ pub(super) struct Unavailable {
 pub(crate) struct Context<'a> {
     pub(crate) tree: &'a Tree<'a>,
     pub(crate) facts: &'a Facts<'a>,
+    progress: &'a Progress,
     pub(crate) status: Vec<Status>,
     /// Whether a step has identified the user.
     pub(crate) is_user_known: bool,
@@ -89,6 +90,7 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
     let mut context = Context {
         tree,
         facts,
+        progress,
         status: vec![Status::Open; tree.nodes.len()],
         is_user_known: false,
         has_session: false,
@@ -109,7 +111,7 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
             Err(Stop::Redirect(alias)) => return Ok(Step::Redirect(alias)),
             Err(Stop::Challenge(origin, options)) => (origin, options),
         };
-        let (step, authenticator) = context.pick(origin, &options, progress)?;
+        let (step, authenticator) = context.pick(origin, &options)?;
         let started =
             if step == origin { Err(Stop::Challenge(step, Vec::new())) } else { context.start(step) };
         result = match started {
@@ -255,6 +257,14 @@ impl<'a> Context<'a> {
         self.status[step] = match authenticators::authenticate(authenticator, step, self)? {
             Outcome::Success => Status::Success,
             Outcome::Attempted => Status::Attempted,
+            // Keycloak takes a token request's parameters and an emailed link without stopping the flow.
+            Outcome::Challenge
+                if (!self.facts.is_interactive || authenticator == Authenticator::ResetEmail)
+                    && self.progress.proven.contains_key(node.id) =>
+            {
+                self.accept(step);
+                Status::Success
+            }
             Outcome::Challenge => return Err(Stop::Challenge(step, Vec::new())),
             Outcome::Redirect(alias) => return Err(Stop::Redirect(alias)),
         };
@@ -282,13 +292,8 @@ impl<'a> Context<'a> {
 
     /// The step to take where the flow stopped at `origin`: the user's choice, else `origin` itself. If that is not
     /// built, the first other option is picked, as the user could.
-    fn pick(
-        &self,
-        origin: NodeId,
-        options: &[NodeId],
-        progress: &Progress,
-    ) -> Result<(NodeId, Authenticator), Refusal> {
-        let nodes = &self.tree.nodes;
+    fn pick(&self, origin: NodeId, options: &[NodeId]) -> Result<(NodeId, Authenticator), Refusal> {
+        let (nodes, progress) = (&self.tree.nodes, self.progress);
         // In Keycloak a direct grant fails at the first step that it cannot answer.
         let may_switch = self.facts.is_interactive || nodes[origin].is_third_party();
         let candidates = std::iter::once(&origin).chain(options.iter().filter(|_| may_switch));
@@ -297,16 +302,19 @@ impl<'a> Context<'a> {
         let by_choice = built.clone().find(|(id, _)| Some(nodes[*id].id) == chosen);
         // An answer stays valid when a new credential changes the order of the options.
         let by_answer = built.clone().find(|(id, _)| progress.proven.contains_key(nodes[*id].id));
-        by_choice.or(by_answer).or_else(|| built.next()).ok_or_else(|| nodes[origin].not_built())
+        let first = || built.find(|(_, authenticator)| *authenticator != Authenticator::DenyAccess);
+        by_choice.or(by_answer).or_else(first).ok_or_else(|| nodes[origin].not_built())
     }
 
     /// Records the answer to a step.
     fn accept(&mut self, step: NodeId) {
         self.status[step] = Status::Success;
         self.is_user_known = true;
-        if let Some(kind) = self.tree.nodes[step].provider.and_then(|provider| provider.verifies) {
+        let node = &self.tree.nodes[step];
+        // Keycloak's `conditional-credential` takes the username form for a use of the password.
+        self.used.extend((node.authenticator() == Some(Authenticator::UsernameForm)).then_some("password"));
+        if let Some(kind) = node.provider.and_then(|provider| provider.verifies) {
             self.verified.push(step);
-            self.completion.verified.push(kind);
             if matches!(kind, "password" | "otp") {
                 self.used.push(kind);
             }
@@ -355,11 +363,11 @@ impl<'a> Context<'a> {
         if let Some(skipped) = self.unavailable.iter().find(|held| !is_replaced(held)) {
             return Err(self.tree.nodes[skipped.step].not_built());
         }
-        let has_verified = !self.verified.is_empty();
-        if !has_verified && !self.has_session && !self.is_open_on_purpose() {
+        if self.verified.is_empty() && !self.has_session && !self.is_open_on_purpose() {
             return Err(Refusal::NoCredential);
         }
-        self.completion.level = self.levels.result(self.tree, !has_verified && self.has_session);
+        self.completion.is_single_sign_on |= self.has_session && self.verified.is_empty();
+        self.completion.level = self.levels.result(self.tree, self.completion.is_single_sign_on);
         Ok(self.completion)
     }
 

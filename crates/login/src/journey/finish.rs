@@ -184,10 +184,12 @@ impl Journey {
     /// Only a proof ends the count of failures: a cookie says nothing of who guesses the password meanwhile.
     async fn take_step(&mut self, step: SessionStep) -> Result<Started, Error> {
         let sessions = &self.login.parts().core.sessions;
+        if self.is_fresh() {
+            return sessions.sign_in(&self.browser.realm, step, &mut self.attempt).await;
+        }
+        // A flow may ask for an OTP after the cookie, and a replayed one must not reach the session.
+        self.attempt.settle(sessions).await?;
         match step {
-            proven if self.is_fresh() => {
-                sessions.sign_in(&self.browser.realm, proven, &mut self.attempt).await
-            }
             SessionStep::Start(start, _) => sessions.start(start).await,
             SessionStep::Attach(attach) => sessions.attach(attach).await,
         }

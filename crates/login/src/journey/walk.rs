@@ -107,7 +107,7 @@ impl Journey {
 
     /// Whether the user authenticated in this login, rather than by single sign-on.
     pub(crate) fn is_fresh(&self) -> bool {
-        !self.completion.verified.is_empty() || self.continued().is_none()
+        !self.completion.is_single_sign_on
     }
 
     pub(crate) async fn load_credentials(&mut self) -> Result<(), Error> {

@@ -26,7 +26,7 @@ fn flow_refusals_name_their_cause() {
     let any_factor = "R up, R { A webauthn, A otp, A { R otp } }";
     let cases = [
         (any_factor, "passkey", "0", not_built("webauthn-authenticator")),
-        (any_factor, "passkey-otp", "0 3", None),
+        (any_factor, "passkey-otp", "0 5", None),
         (any_factor, "plain", "0", None),
         ("R up, R { A webauthn, A { R allow } }", "passkey", "0", not_built("webauthn-authenticator")),
         ("R up, R { A webauthn, A { R pw, R otp } }", "passkey", "0 4", not_built("webauthn-authenticator")),

@@ -52,14 +52,23 @@ enum Verdict {
     NoCredential,
     /// Keycloak grants a level whose sub-flow verified nothing, or issues tokens below an essential `acr`.
     LevelNotProven,
+    /// Keycloak's "Access denied" page offers "try another way". Keyraft's ends the login.
+    DenialIsFinal,
+    /// Inside an alternative, Keycloak sends the reset email and goes on without waiting for the link.
+    WaitsForLink,
     /// Keycloak fails with an error, where Keyraft shows a page. The run does not say what the user would answer.
     PageInsteadOfError,
 }
+
+/// The number of runs with each verdict. A change that makes the interpreter stricter or more lenient shows here.
+const EXPECTED: [(Verdict, usize); 1] = [(Verdict::Same, 0)];
 
 /// Where a replay ended.
 enum End {
     /// The recorded steps are used up, and the flow asks this.
     Asks(Prompt),
+    /// The run cannot be followed further, for this reason.
+    Stricter(Verdict),
     /// The interpreter refused or finished, with this number of recorded steps left.
     Over(Result<Completion, Refusal>, usize),
 }
@@ -76,7 +85,7 @@ fn is_built(realm: &RealmView, number: &str) -> bool {
 
 /// Answers the interpreter as the recorded user answered Keycloak. An error describes a step that differs.
 fn follow(login: &mut Login<'_>, steps: &[String], elsewhere: bool) -> Result<End, String> {
-    let mut steps = steps.iter().map(|step| step.split(' ').collect::<Vec<_>>());
+    let mut steps = steps.iter().map(|step| step.split(' ').collect::<Vec<_>>()).peekable();
     let mut has_link = false;
     loop {
         let prompt = match login.step() {
@@ -85,13 +94,28 @@ fn follow(login: &mut Login<'_>, steps: &[String], elsewhere: bool) -> Result<En
             Ok(Step::Redirect(alias)) => return Err(format!("redirects to {alias}")),
             Err(refusal) => return Ok(End::Over(Err(refusal), steps.len())),
         };
-        if has_link && matches!(prompt.authenticator, Authenticator::ChooseUser | Authenticator::ResetEmail) {
+        let by_link = [Authenticator::ChooseUser, Authenticator::UsernameForm, Authenticator::ResetEmail];
+        if has_link && by_link.contains(&prompt.authenticator) {
             login.answer(&prompt);
             continue;
+        }
+        let is_emailed = steps
+            .peek()
+            .is_some_and(|step| step[0] == prompt.execution.as_str() || step[0] == prompt.origin.as_str());
+        if prompt.authenticator == Authenticator::ResetEmail && !is_emailed {
+            return Ok(End::Stricter(Verdict::WaitsForLink));
         }
         let Some(step) = steps.next() else { return Ok(End::Asks(prompt)) };
         // In place of a step that is not built, Keyraft shows the first other option.
         let shown = if is_built(login.realm, step[0]) { &prompt.execution } else { &prompt.origin };
+        if shown.as_str() != step[0] && !is_built(login.realm, step[0]) {
+            // That option had no page, so the flow has already moved on.
+            if step[1] != "switch" {
+                return Ok(End::Stricter(Verdict::NotBuilt));
+            }
+            login.progress.chosen.insert(step[0].into(), step[2].into());
+            continue;
+        }
         if shown.as_str() != step[0] {
             return Err(format!("asks {shown} instead of {}", step[0]));
         }
@@ -103,7 +127,7 @@ fn follow(login: &mut Login<'_>, steps: &[String], elsewhere: bool) -> Result<En
                     return Err(format!("offers {:?} instead of {}", prompt.alternatives, step[4]));
                 }
                 if !is_built(login.realm, step[2]) {
-                    return Ok(End::Over(Err(Refusal::NotBuilt(step[2].to_owned())), steps.len()));
+                    return Ok(End::Stricter(Verdict::NotBuilt));
                 }
                 login.choose(&prompt, step[2]);
             }
@@ -111,7 +135,10 @@ fn follow(login: &mut Login<'_>, steps: &[String], elsewhere: bool) -> Result<En
                 has_link = true;
                 *login = Login::new(login.realm, login.user);
             }
-            "link" => has_link = true,
+            "link" => {
+                has_link = true;
+                login.progress.chosen.remove(&prompt.origin);
+            }
             "right" if can_answer(login, prompt.authenticator) => login.answer(&prompt),
             "unanswerable" => return Ok(End::Asks(prompt)),
             _ => {}
@@ -120,12 +147,13 @@ fn follow(login: &mut Login<'_>, steps: &[String], elsewhere: bool) -> Result<En
 }
 
 fn can_answer(login: &Login<'_>, authenticator: Authenticator) -> bool {
+    let exists = login.user != "unknown" && (login.user != "new" || !login.progress.proven.is_empty());
     match authenticator {
+        Authenticator::RegistrationForm => true,
         Authenticator::UsernamePasswordForm | Authenticator::PasswordForm | Authenticator::DirectPassword => {
-            login.credentials().contains(&"password")
+            exists && login.credentials().contains(&"password")
         }
-        // The new user exists only once the registration form is passed.
-        _ => login.user != "unknown",
+        _ => exists,
     }
 }
 
@@ -151,7 +179,7 @@ fn grant(login: &mut Login<'_>, run: &Run) -> Result<Completion, Refusal> {
 }
 
 /// The login of a run just before its first step, or the reason why its earlier session does not exist in Keyraft.
-pub(super) fn begin<'a>(realm: &'a RealmView, run: &'a Run) -> Result<Login<'a>, Option<Refusal>> {
+fn begin<'a>(realm: &'a RealmView, run: &'a Run) -> Result<Login<'a>, Option<Verdict>> {
     let mut login = Login { level: run.level, has_scope: run.scope, ..Login::new(realm, &run.user) };
     if let Some(earlier) = &run.session {
         let mut first = Login { level: earlier.level, ..Login::new(realm, &run.user) };
@@ -160,7 +188,8 @@ pub(super) fn begin<'a>(realm: &'a RealmView, run: &'a Run) -> Result<Login<'a>,
                 login.session =
                     Some(Session { needs_reauthentication: run.login, ..session_after(&completion) });
             }
-            Ok(End::Over(Err(refusal), _)) => return Err(Some(refusal)),
+            Ok(End::Over(Err(refusal), _)) => return Err(stricter(&refusal)),
+            Ok(End::Stricter(verdict)) => return Err(Some(verdict)),
             _ => return Err(None),
         }
     }
@@ -177,9 +206,7 @@ pub(super) fn after<'a>(realm: &'a RealmView, run: &'a Run, count: usize) -> Opt
 fn replay(realm: &RealmView, binding: &str, run: &Run) -> Result<Verdict, String> {
     let mut login = match begin(realm, run) {
         Ok(login) => login,
-        Err(refusal) => {
-            return refusal.as_ref().and_then(stricter).ok_or_else(|| "the session differs".to_owned());
-        }
+        Err(verdict) => return verdict.ok_or_else(|| "the session differs".to_owned()),
     };
     login.is_interactive = binding != "direct-grant";
     let end = if login.is_interactive {
@@ -188,6 +215,7 @@ fn replay(realm: &RealmView, binding: &str, run: &Run) -> Result<Verdict, String
         End::Over(grant(&mut login, run), 0)
     };
     match end {
+        End::Stricter(verdict) => Ok(verdict),
         End::Asks(_) if run.end == "stopped" => Ok(Verdict::Same),
         End::Asks(_) if run.end == "refused" => Ok(Verdict::PageInsteadOfError),
         End::Asks(prompt) => Err(format!("goes on to ask {}", prompt.execution)),
@@ -203,6 +231,7 @@ fn replay(realm: &RealmView, binding: &str, run: &Run) -> Result<Verdict, String
 fn stricter(refusal: &Refusal) -> Option<Verdict> {
     match refusal {
         Refusal::NotBuilt(_) => Some(Verdict::NotBuilt),
+        Refusal::Denied(_) => Some(Verdict::DenialIsFinal),
         Refusal::NoCredential => Some(Verdict::NoCredential),
         _ => None,
     }
@@ -238,8 +267,7 @@ fn compare_success(login: &Login<'_>, completion: &Completion, run: &Run) -> Res
         };
     }
     let Some(recorded) = &run.acr else { return Ok(Verdict::Same) };
-    let is_single_sign_on = completion.verified.is_empty() && login.session.is_some();
-    let level = completion.level.unwrap_or_else(|| i64::from(!is_single_sign_on));
+    let level = completion.level.unwrap_or_else(|| i64::from(!completion.is_single_sign_on));
     match level.cmp(&recorded.parse().unwrap()) {
         std::cmp::Ordering::Less => Ok(Verdict::LevelNotProven),
         std::cmp::Ordering::Equal => Ok(Verdict::Same),
@@ -254,7 +282,8 @@ fn flow_decisions_match_keycloak_or_are_stricter_for_a_listed_reason() {
         for recorded in read(binding) {
             trees += 1;
             let realm = realm(&recorded.tree);
-            for run in &recorded.runs {
+            // No link is sent for an unknown username, and the server runs the reset flow only behind the link.
+            for run in recorded.runs.iter().filter(|run| binding != "reset" || run.user != "unknown") {
                 match replay(&realm, binding, run) {
                     Ok(verdict) => *verdicts.entry(verdict).or_insert(0_usize) += 1,
                     Err(difference) => differences.push(format!(
@@ -279,5 +308,5 @@ fn flow_decisions_match_keycloak_or_are_stricter_for_a_listed_reason() {
         differences.len(),
         differences.join("\n")
     );
-    assert!(trees >= 2_000, "{trees} trees {verdicts:?}");
+    assert_eq!((trees, verdicts), (2_400, BTreeMap::from(EXPECTED)));
 }
