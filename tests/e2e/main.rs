@@ -28,6 +28,7 @@ mod escalation;
 mod events;
 mod exchange;
 mod factors;
+mod flow_engine;
 mod flows;
 mod foreign;
 mod forge;

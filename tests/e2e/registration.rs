@@ -70,7 +70,9 @@ async fn an_account_without_names_is_called_by_its_address_and_confirms_it() -> 
     let page = agent.open(&shop.authorize(&[("prompt", "create")])?).await?;
     assert!(!page.form()?.has("username"), "{}", page.body);
     let waits = fill(&mut agent, &page, &NEW).await?;
-    let done = agent.open(&mailbox.get(0).await?.link()?).await?;
+    let password = agent.open(&mailbox.get(0).await?.link()?).await?;
+    let chosen = "chosen after verification";
+    let done = fill(&mut agent, &password, &[("password-new", chosen), ("password-confirm", chosen)]).await?;
 
     assert!(waits.body.contains("newbie@example.com"), "{}", waits.body);
     assert!(parameter(&done.url, "code").is_ok(), "{} {}", done.url, done.body);

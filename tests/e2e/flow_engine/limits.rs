@@ -1,0 +1,59 @@
+//! `user-session-limits`.
+
+use anyhow::Result;
+use keyraft_harness::{Agent, Person};
+use serde_json::json;
+
+use super::{assert_page, has_code, realm_with, sign_in};
+use crate::{
+    keyraft,
+    shop::{Reply, Shop},
+};
+
+async fn grant(shop: &Shop<'_>, person: &Person) -> Result<Reply> {
+    shop.token(&[("grant_type", "password"), ("username", &person.name), ("password", &person.password)])
+        .await
+}
+
+#[tokio::test]
+async fn session_limits_deny_a_new_session_per_client_and_per_realm() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let limit = "R user-session-limits(userRealmLimit=2;userClientLimit=1;behavior=Deny_new_session)";
+    let (browser, direct) =
+        (format!("A cookie, A {{ R up, {limit} }}"), format!("R dg-user, R dg-pw, {limit}"));
+    let realm =
+        realm_with(&keyraft, &[("browserFlow", &browser), ("directGrantFlow", &direct)], json!({})).await?;
+    let (a, b, c) =
+        (Shop::open(&realm, "a").await?, Shop::open(&realm, "b").await?, Shop::open(&realm, "c").await?);
+    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let mut first = Agent::new(&keyraft);
+    a.code(&mut first, &alice).await?;
+
+    assert_page(&sign_in(&realm, &a, &alice, &[]).await?, 403, "too many sessions");
+    assert!(has_code(&sign_in(&realm, &b, &alice, &[]).await?));
+    assert_page(&sign_in(&realm, &c, &alice, &[]).await?, 403, "too many sessions");
+    assert_ne!(grant(&c, &alice).await?.status, 200);
+    assert_eq!(grant(&c, &bob).await?.status, 200);
+    first.sign_in(&a.authorize(&[("prompt", "login")])?, &alice).await.map(drop)
+}
+
+#[tokio::test]
+async fn session_limits_end_the_oldest_session_only_when_the_login_succeeds() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let limit = "R user-session-limits(userRealmLimit=1;behavior=Terminate_oldest_session)";
+    let (browser, direct) = (format!("R user, {limit}, R pw"), format!("R dg-user, {limit}, R dg-pw"));
+    let flows = [("browserFlow", browser.as_str()), ("directGrantFlow", &direct)];
+    let realm = realm_with(&keyraft, &flows, json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let guesser = Person { password: "wrong".into(), ..alice.clone() };
+
+    let first = shop.sign_in(&alice).await?;
+    assert_eq!(grant(&shop, &guesser).await?.status, 400);
+    assert!(shop.is_active(first.text("access_token")?).await?, "a wrong password ends no session");
+    let second = grant(&shop, &alice).await?;
+    assert!(!shop.is_active(first.text("access_token")?).await?);
+    let third = shop.sign_in(&alice).await?;
+    assert!(!shop.is_active(second.text("access_token")?).await?);
+    assert!(shop.is_active(third.text("access_token")?).await?);
+    Ok(())
+}

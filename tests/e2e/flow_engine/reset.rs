@@ -1,0 +1,106 @@
+//! Reset credentials flows.
+
+use anyhow::Result;
+use keyraft_harness::{Agent, Answer, Keyraft, Mailbox, Person, Realm};
+use serde_json::json;
+
+use super::{STEP_UP, acr, answer_all, assert_page, has_code, realm_with, submit};
+use crate::{actions::set_up, keyraft, shop::Shop};
+
+const NEW_PASSWORD: &str = "a new and longer password";
+
+async fn realm<'a>(keyraft: &'a Keyraft, mailbox: &Mailbox, tree: &str) -> Result<Realm<'a>> {
+    let settings = json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() });
+    realm_with(keyraft, &[("browserFlow", STEP_UP), ("resetCredentialsFlow", tree)], settings).await
+}
+
+/// Asks for a link from the login page at `url`, and returns it.
+async fn link(agent: &mut Agent, url: &str, mailbox: &Mailbox) -> Result<String> {
+    let sent = mailbox.all().len();
+    let login = agent.open(url).await?;
+    let page = agent.open(&login.link("reset-credentials")?).await?;
+    submit(agent, &page, &[("username", "alice")]).await?;
+    mailbox.get(sent).await?.link()
+}
+
+async fn reset(agent: &mut Agent, url: &str, mailbox: &Mailbox) -> Result<Answer> {
+    let link = link(agent, url, mailbox).await?;
+    let page = agent.open(&link).await?;
+    submit(agent, &page, &[("password-new", NEW_PASSWORD), ("password-confirm", NEW_PASSWORD)]).await
+}
+
+#[tokio::test]
+async fn reset_with_force_login_ends_without_a_session() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let realm = realm(&keyraft, &mailbox, "R choose, R mail-force, R reset-pw").await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    realm.person_with_codes("alice").await?;
+    let mut agent = Agent::new(&keyraft);
+
+    let done = reset(&mut agent, &shop.authorize(&[])?, &mailbox).await?;
+
+    assert_page(&done, 200, "account has been updated");
+    assert!(agent.open(&shop.authorize(&[])?).await?.form()?.has("password"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn reset_leads_to_the_step_up_that_the_client_requires() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let realm = realm(&keyraft, &mailbox, "R choose, R mail, R reset-pw").await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let bank = Shop::open_with(&realm, "bank", json!({ "attributes": { "minimum.acr.value": "2" } })).await?;
+    let alice = Person { password: NEW_PASSWORD.into(), ..realm.person_with_codes("alice").await? };
+    let essential = json!({ "id_token": { "acr": { "essential": true, "values": ["2"] } } }).to_string();
+
+    for (client, url) in [(&bank, bank.authorize(&[])?), (&shop, shop.authorize(&[("claims", &essential)])?)]
+    {
+        let mut agent = Agent::new(&keyraft);
+        let login = reset(&mut agent, &url, &mailbox).await?;
+
+        assert_page(&login, 200, "Sign in to continue");
+        assert_eq!(acr(client, &answer_all(&mut agent, login, &alice).await?).await?, "2");
+    }
+    let voluntary =
+        reset(&mut Agent::new(&keyraft), &shop.authorize(&[("acr_values", "2")])?, &mailbox).await?;
+    assert_eq!(acr(&shop, &voluntary).await?, "1");
+    Ok(())
+}
+
+#[tokio::test]
+async fn reset_link_that_only_signs_in_works_once() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let realm = realm(&keyraft, &mailbox, "R choose, R mail").await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
+    let link = link(&mut agent, &shop.authorize(&[])?, &mailbox).await?;
+
+    assert!(has_code(&agent.open(&link).await?));
+    assert_eq!(Agent::new(&keyraft).open(&link).await?.status, 400);
+    Ok(())
+}
+
+#[tokio::test]
+async fn reset_otp_removes_old_devices_when_the_new_one_is_saved() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let realm =
+        realm(&keyraft, &mailbox, "R choose, R mail, R reset-otp(action_on_otp_reset_flag=Remove_all)")
+            .await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let devices = async || -> Result<Vec<_>> {
+        let all = keyraft.read(&realm.path(&format!("/users/{}/credentials", alice.id))).await?;
+        let devices = all.as_array().into_iter().flatten().filter(|credential| credential["type"] == "otp");
+        Ok(devices.map(|device| device["userLabel"].clone()).collect())
+    };
+    let mut agent = Agent::new(&keyraft);
+    let link = link(&mut agent, &shop.authorize(&[])?, &mailbox).await?;
+
+    let page = agent.open(&link).await?;
+    assert_eq!(devices().await?, ["phone"], "opening the link changes nothing");
+    let (_, done) = set_up(&mut agent, &page).await?;
+
+    assert!(has_code(&done), "{}", done.body);
+    assert_eq!(devices().await?, ["tablet"]);
+    Ok(())
+}
