@@ -6,6 +6,7 @@ mod accounts;
 mod answers;
 mod fixture;
 mod manifest;
+mod single_use;
 mod state;
 
 use anyhow::{Context as _, Result, ensure};
@@ -37,6 +38,7 @@ async fn use_everything(fixture: &Fixture) -> Result<()> {
     // Comparisons come first, because signing in changes sessions, events and password hashes.
     answers::check_admin_answers(fixture).await?;
     answers::check_exports(fixture)?;
+    single_use::check(fixture).await.context("single-use values")?;
     accounts::check(fixture).await?;
     for recorded in &fixture.manifest.states {
         state::check(fixture, recorded).await.with_context(|| format!("state in the {}", recorded.name))?;

@@ -284,7 +284,7 @@ impl Sessions {
         used: Used,
     ) -> Result<Option<Arc<UserSession>>, Error> {
         let (view, found) = self.cluster.find(sid, kind, Some(&used)).await?;
-        let is_of_before = view.epoch_began().is_some_and(|began| used.at <= began);
+        let is_of_before = predates_epoch(&view, used.at);
         if is_of_before && found.as_ref().is_some_and(|session| session.last_use < used.at) {
             let forward = MoveForward { sid: sid.to_owned(), kind, used, chain: None };
             self.write(Command::MoveForward(forward)).await?;
@@ -422,6 +422,35 @@ impl Sessions {
         }
     }
 
+    /// As [`Sessions::take_once`], but also refuses what may have been used before the Raft log was lost.
+    ///
+    /// `usable_from` is the earliest time at which this server would have accepted it.
+    ///
+    /// # Errors
+    /// As [`Sessions::take_once`].
+    pub async fn take_issued(
+        &self,
+        key: OnceKey,
+        usable_from: UnixMs,
+        lifespan: DurationMs,
+    ) -> Result<bool, Error> {
+        let kind = key.kind;
+        match self.write(Command::TakeIssued { key, issued: usable_from, lifespan }).await? {
+            Outcome::Taken(true) => Ok(true),
+            Outcome::Taken(false) => {
+                // The caller reports a replay, which would mislead an operator who has just recovered the cluster.
+                if predates_epoch(&self.view().await?, usable_from) {
+                    tracing::warn!(
+                        ?kind,
+                        "refused a single-use value that predates the loss of the Raft log"
+                    );
+                }
+                Ok(false)
+            }
+            other => Err(unexpected(&other)),
+        }
+    }
+
     /// Keeps an authorization request that a client pushed (RFC 9126), under a handle like that of a session.
     ///
     /// # Errors
@@ -511,6 +540,11 @@ impl Sessions {
 /// The live session of that handle in a view, by the realm's present limits.
 pub fn find_in(view: &View, realm: &RealmView, sid: &str, kind: Kind) -> Option<Arc<UserSession>> {
     view.session(sid, kind).filter(|session| stands(view, realm, session))
+}
+
+/// Whether the single-use markers of that time were lost with the Raft log. Never true in a cluster's first epoch.
+pub(crate) fn predates_epoch(view: &View, time: UnixMs) -> bool {
+    view.epoch_began().is_some_and(|began| time <= began)
 }
 
 /// Whether a session is one of this realm and alive by its present limits.

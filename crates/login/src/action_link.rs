@@ -62,7 +62,7 @@ async fn lead(login: &Login, arrival: &Arrival, key: &str) -> Result<Response, E
         return refuse(login, arrival, Some(&token), key).await;
     }
     let is_done = purpose == Purpose::VerifyEmail && user.user.email_verified;
-    if !is_done && core.is_link_taken(realm, &user.user.id, &token.ticket()).await? {
+    if !is_done && core.is_link_spent(realm, &token).await? {
         return refuse(login, arrival, Some(&token), "expiredActionMessage").await;
     }
     if purpose == Purpose::ResetCredentials && !realm.realm.reset_password_allowed {
@@ -169,7 +169,7 @@ async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Er
         return confirm(&journey, &followed, Confirmation::Address(&address)).await;
     }
     let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
-    if !core.take_link(&realm, &followed.user.user.id, &followed.token.ticket()).await? {
+    if !core.take_link(&realm, &followed.user.user.id, &followed.token.ticket(), journey.now).await? {
         return Ok(view::error(&journey, StatusCode::BAD_REQUEST, "expiredActionMessage"));
     }
     core.change_user(&realm, &followed.user.user.id, |user| {
@@ -226,6 +226,7 @@ async fn run_actions(
     journey.user = journey.core().user(&journey.browser.realm, user).await?;
     journey.load_credentials().await?;
     journey.tab.user = Some(user.clone());
+    journey.tab.proven_at = journey.now;
     journey.tab.credentials = journey.credentials.as_deref().map(fingerprint).unwrap_or_default();
     journey.tab.owed = owed;
     journey.tab.link = Some(link);

@@ -305,7 +305,7 @@ impl Journey {
             return Ok(true);
         }
         let realm = Arc::clone(&self.browser.realm);
-        if !self.core().take_link(&realm, &user.user.id, &link.ticket).await? {
+        if !self.core().take_link(&realm, &user.user.id, &link.ticket, self.tab.proven_at).await? {
             return Ok(false);
         }
         if user.user.email.as_deref() == Some(link.email.as_str()) && !user.user.email_verified {

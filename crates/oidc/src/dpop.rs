@@ -5,7 +5,7 @@ use http::{HeaderName, Method};
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_crypto::keys::{Algorithm, VerifyingKey};
 use keyraft_crypto::{digest, encoding, jose};
-use keyraft_model::DurationMs;
+use keyraft_model::{DurationMs, UnixMs};
 use serde_json::{Map, Value};
 use url::Url;
 
@@ -149,7 +149,9 @@ pub(crate) async fn proof_at(
         owner: thumbprint.clone(),
         id: digest::sha256(jti.as_bytes()),
     };
-    if !oidc.core.sessions.take_once(key, DurationMs::from_secs(LIFETIME_SECS + 2 * SKEW_SECS)).await? {
+    let usable_from = UnixMs::from_secs(issued - SKEW_SECS);
+    let lifespan = DurationMs::from_secs(LIFETIME_SECS + 2 * SKEW_SECS);
+    if !oidc.core.sessions.take_issued(key, usable_from, lifespan).await? {
         return Err(ProofError::Reused);
     }
     Ok(Some(thumbprint))

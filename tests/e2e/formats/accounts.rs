@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use keyraft_harness::{Agent, Person, base32, code_at};
 use serde_json::json;
 
-use super::fixture::Fixture;
+use super::fixture::{Disk, Fixture};
 use crate::shop::{claims, parameter, reply};
 
 pub(super) async fn check(fixture: &Fixture) -> Result<()> {
@@ -41,8 +41,15 @@ async fn check_totp(fixture: &Fixture) -> Result<()> {
         password: accounts.password.clone(),
         otp_secret: base32(accounts.otp_secret.as_bytes()),
     };
-    let callback = Agent::new(&fixture.keyraft).sign_in(&web.authorization_url(&[])?, &person).await?;
-    web.redeem(&parameter(&callback, "code")?).await?.text("access_token")?;
+    if fixture.disk == Disk::Kept {
+        let callback = Agent::new(&fixture.keyraft).sign_in(&web.authorization_url(&[])?, &person).await?;
+        web.redeem(&parameter(&callback, "code")?).await?.text("access_token")?;
+    } else {
+        // The look-ahead window accepted the next step's OTP before the loss, so it may have been used.
+        let otp = code_at(&person.otp_secret, fixture.started + 30);
+        let replayed = web.sign_in("totp", &[("totp", &otp)]).await?;
+        ensure!(replayed.refusal().1 == "invalid_grant", "an OTP from before the loss works: {replayed:?}");
+    }
 
     let without = web.sign_in("totp", &[]).await?;
     ensure!(without.refusal().1 == "invalid_grant", "the password alone is accepted: {without:?}");

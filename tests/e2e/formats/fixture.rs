@@ -3,7 +3,7 @@
 use std::{
     path::{Path, PathBuf},
     process::Command,
-    time::{Duration, Instant},
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
 use anyhow::{Context as _, Result, ensure};
@@ -28,6 +28,8 @@ pub(super) struct Fixture {
     pub(super) keyraft: Keyraft,
     pub(super) manifest: Manifest,
     pub(super) disk: Disk,
+    /// Unix seconds just before the server was started.
+    pub(super) started: u64,
     settings: Strings,
     pub(super) work: WorkFolder,
     _database: Option<Database>,
@@ -78,11 +80,12 @@ impl Fixture {
         settings.extend(local_settings(&data, database.as_ref())?);
         let pairs: Vec<_> = settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
         let needs_reform = disk == Disk::Lost && database.is_some();
+        let started = UNIX_EPOCH.elapsed()?.as_secs();
         let keyraft = tokio::select! {
             started = Keyraft::start_with(BINARY, &["start"], &pairs) => started?,
             never = reform(&settings), if needs_reform => match never {},
         };
-        let fixture = Self { keyraft, manifest, disk, settings, work, _database: database };
+        let fixture = Self { keyraft, manifest, disk, started, settings, work, _database: database };
         fixture.wait_until_ready().await?;
         if disk == Disk::Lost {
             // `iat` counts seconds, so access tokens issued in the new epoch's first second are refused too.

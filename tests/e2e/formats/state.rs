@@ -1,7 +1,7 @@
 //! Uses the replicated state: what was live still works, and what had ended stays ended.
 //!
 //! Sessions are also in the database. The rest is lost with the disk, and the server then refuses every
-//! access token and code issued before, because it cannot know which were revoked or spent.
+//! access token, code and action link issued before, because it cannot know which were revoked or spent.
 
 use anyhow::{Context as _, Result, ensure};
 use jsonwebtoken::{DecodingKey, Validation, decode, decode_header, jwk::JwkSet};
@@ -126,11 +126,10 @@ async fn check_pending_requests(fixture: &Fixture, state: &State) -> Result<()> 
 
 async fn check_links(fixture: &Fixture, state: &State) -> Result<()> {
     let links = &state.links;
-    // Only the Raft log knows which action tokens are spent.
-    if fixture.disk == Disk::Kept {
-        ensure!(!follow(fixture, &links.spent).await?, "a spent action link works again");
-        ensure!(follow(fixture, &links.unused).await?, "an unused action link is refused");
-    }
+    ensure!(!follow(fixture, &links.spent).await?, "a spent action link works again");
+    // Only the Raft log knows which action tokens are spent, so without it all earlier ones are refused.
+    let works = follow(fixture, &links.unused).await?;
+    ensure!(works == (fixture.disk == Disk::Kept), "an unused action link works: {works}");
 
     follow(fixture, &links.invitation).await?;
     fixture.keyraft.read(&links.invited_member).await.context("the invitation made no member")?;
@@ -138,7 +137,7 @@ async fn check_links(fixture: &Fixture, state: &State) -> Result<()> {
 }
 
 /// Opens an emailed link, confirms it and submits the form behind it, if any. Returns whether all that worked.
-async fn follow(fixture: &Fixture, link: &str) -> Result<bool> {
+pub(super) async fn follow(fixture: &Fixture, link: &str) -> Result<bool> {
     let mut browser = Agent::new(&fixture.keyraft);
     let Ok(confirm) = browser.open(link).await?.link("action-token") else { return Ok(false) };
     let mut page = browser.open(&confirm).await?;

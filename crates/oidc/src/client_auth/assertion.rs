@@ -10,7 +10,7 @@ use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::ClientView;
 use keyraft_crypto::keys::{Algorithm, VerifyingKey};
 use keyraft_crypto::{digest, jose};
-use keyraft_model::{Client, DurationMs};
+use keyraft_model::{Client, DurationMs, UnixMs};
 use keyraft_wire::oauth::{ErrorCode, Params};
 use serde_json::{Map, Value};
 
@@ -135,7 +135,7 @@ pub(super) async fn authenticate(
         owner: client.client.id.to_string(),
         id: digest::sha256(jti.as_bytes()),
     };
-    if !oidc.core.sessions.take_once(key, lifespan).await? {
+    if !oidc.core.sessions.take_issued(key, usable_from(&client.client, &claims), lifespan).await? {
         return Err(AssertionError::Reused.into());
     }
     Ok(client)
@@ -213,12 +213,25 @@ fn check_times<'c>(
     if number("iat").is_some_and(|iat| iat.saturating_sub(SKEW_SECS) > now) {
         return Err(AssertionError::FromTheFuture);
     }
-    let most = client.attribute_number("token.endpoint.auth.signing.max.exp").filter(|secs| *secs > 0);
     let left = exp.saturating_sub(now);
-    if left > most.map_or(MAX_LIFESPAN_SECS, |most| most.saturating_add(SKEW_SECS).min(MAX_LIFESPAN_SECS)) {
+    if left > max_lifespan_secs(client) {
         return Err(AssertionError::TooLong);
     }
     Ok((jti, DurationMs::from_secs(left.saturating_add(2 * SKEW_SECS))))
+}
+
+/// How far in the future `exp` may be.
+fn max_lifespan_secs(client: &Client) -> i64 {
+    let most = client.attribute_number("token.endpoint.auth.signing.max.exp").filter(|secs| *secs > 0);
+    most.map_or(MAX_LIFESPAN_SECS, |most| most.saturating_add(SKEW_SECS).min(MAX_LIFESPAN_SECS))
+}
+
+/// The earliest time at which [`check_times`] accepts the assertion. `iat` and `nbf` are optional, so `exp` counts too.
+fn usable_from(client: &Client, claims: &Map<String, Value>) -> UnixMs {
+    let bounds = [("iat", SKEW_SECS), ("nbf", SKEW_SECS), ("exp", max_lifespan_secs(client))];
+    let times =
+        bounds.iter().filter_map(|(name, ahead)| Some(claims.get(*name)?.as_i64()?.saturating_sub(*ahead)));
+    UnixMs::from_secs(times.max().unwrap_or(0))
 }
 
 #[cfg(test)]
@@ -246,6 +259,17 @@ mod tests {
         assert_eq!(check(serde_json::json!(["iss", "other"])), Err(AssertionError::ManyAudiences));
         for bad in [Value::from("other"), Value::Null, serde_json::json!([]), serde_json::json!([1])] {
             assert_eq!(check(bad), Err(AssertionError::Audience));
+        }
+    }
+
+    #[test]
+    fn assertion_is_usable_from_the_first_second_in_which_its_times_pass() {
+        let client = Client::default();
+        for claim in ["iat", "nbf", "other"] {
+            let claims = claims(serde_json::json!({ "exp": 9 * NOON + 60, "jti": "j", claim: 9 * NOON }));
+            let first = usable_from(&client, &claims).secs();
+            assert!(check_times(&client, &claims, first).is_ok(), "{claim}");
+            assert!(check_times(&client, &claims, first - 1).is_err(), "{claim}");
         }
     }
 
