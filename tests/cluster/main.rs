@@ -8,6 +8,7 @@
     reason = "tests read their files themselves; nothing here serves requests"
 )]
 
+mod abuse_limits;
 mod away;
 mod browser;
 mod clock;

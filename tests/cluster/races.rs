@@ -11,7 +11,7 @@ use keyraft_harness::{Agent, Nodes, Person, Realm};
 use serde_json::json;
 
 use super::shop::{Reply, Shop};
-use super::{at_last, ran, three};
+use super::{abuse_limits, at_last, ran, three};
 
 /// How many ask at the same moment.
 const CROWD: usize = 64;
@@ -268,6 +268,7 @@ async fn copied_cookies(nodes: &Nodes, realm: &Realm<'_>, shop: &Shop, alice: &P
 async fn what_may_happen_once_happens_once_at_all_nodes_together() -> Result<()> {
     let Some(mut nodes) = three().await? else { return Ok(()) };
     guesses(&nodes).await?;
+    abuse_limits::failed_logins_are_counted_across_nodes(&nodes).await?;
     over_everywhere(&nodes).await?;
     taken_once(&mut nodes, false).await?;
     taken_once(&mut nodes, true).await

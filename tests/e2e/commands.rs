@@ -20,8 +20,14 @@ pub(crate) struct Counted {
 
 impl Counted {
     pub(crate) async fn start() -> Result<Self> {
+        Self::start_with(&[]).await
+    }
+
+    /// Starts the server with further settings.
+    pub(crate) async fn start_with(more: &[(&str, &str)]) -> Result<Self> {
         let port = free_port()?.to_string();
         let settings = [("KC_HTTP_MANAGEMENT_PORT", port.as_str()), ("KC_METRICS_ENABLED", "true")];
+        let settings = [&settings[..], more].concat();
         let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;
         Ok(Self { keyraft, metrics: format!("http://127.0.0.1:{port}/metrics") })
     }

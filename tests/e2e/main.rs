@@ -6,6 +6,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "tests may block their threads")]
 
+mod abuse_limits;
 mod account;
 mod actions;
 mod addresses;
@@ -68,6 +69,7 @@ mod registering;
 mod registration;
 mod released;
 mod request_ids;
+mod reset_links;
 mod sameness;
 mod service_accounts;
 mod shop;

@@ -144,6 +144,7 @@ fn refused(error: &keyraft_core::Error) -> (StatusCode, Value) {
             let again = "The server cannot answer now, try again later";
             (StatusCode::SERVICE_UNAVAILABLE, json!({"error": "unavailable", "error_description": again}))
         }
+        E::RateLimited => (StatusCode::TOO_MANY_REQUESTS, json!({"error": "HTTP 429 Too Many Requests"})),
         E::CodeUsed | E::Internal(_) => {
             let log = "For more on this error consult the server log.";
             (StatusCode::INTERNAL_SERVER_ERROR, json!({"error": "unknown_error", "error_description": log}))

@@ -36,6 +36,9 @@ pub enum Error {
     /// A one-time code was right, and another request has used it first.
     #[error("the one-time code was used meanwhile")]
     CodeUsed,
+    /// An abuse limit is reached (429). The text is also the `error` of the event.
+    #[error("{}", crate::abuse_limits::EVENT_ERROR)]
+    RateLimited,
     /// Too much work in the queue; come back later (503).
     #[error("too many requests wait for a processor")]
     Busy,

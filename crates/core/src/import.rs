@@ -136,6 +136,7 @@ pub(crate) async fn image(
     legacy::place_templates(&mut given);
     let (mut image, mut findings) = build::realm(given, now)?;
     key_rotation::period(&image.parts.realm)?;
+    crate::abuse_limits::check_settings(&image.parts.realm)?;
     findings.literals = literals;
     if lacks_keys {
         let realm = &image.parts.realm;

@@ -4,6 +4,7 @@
 //! can be done with them. Reads go through the caches, which believe the cluster's log; writes go to the store in
 //! transactions, and the log is told what they changed. This room knows no HTTP and no protocol: its [`Error`] has no public face.
 
+pub mod abuse_limits;
 pub mod action_tokens;
 pub mod attempts;
 pub mod audit;
@@ -120,6 +121,10 @@ pub struct Parts {
     pub(crate) log: Log,
     /// Whether this node does the jobs.
     pub(crate) duty: Duty,
+    /// This node's side of the abuse limit counters.
+    pub(crate) abuse_counters: abuse_limits::Counters,
+    /// The failed passwords that this node has counted against an abuse limit.
+    pub(crate) recent_failures: abuse_limits::RecentFailures,
 }
 
 impl Core {
@@ -158,6 +163,8 @@ impl Core {
             peers: Peers::over(cluster),
             log,
             duty: Duty::default(),
+            abuse_counters: abuse_limits::Counters::default(),
+            recent_failures: abuse_limits::RecentFailures::default(),
         }))
     }
 }

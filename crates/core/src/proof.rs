@@ -10,12 +10,13 @@ use keyraft_crypto::{
     otp::{Otp, OtpKind},
     password::{self, Hash, HashParameters},
 };
-use keyraft_model::{Credential, DurationMs, Event, User, UserId, text};
+use keyraft_model::{Credential, DurationMs, Event, UnixMs, User, UserId, text};
 
 use crate::{
     Core, Error, RealmView, UserRecord,
     attempts::{self, Admission, OtpStep, RightAttempt},
     policies::password::PasswordPolicy,
+    sessions::predates_epoch,
 };
 
 /// The longest password that is looked at, in bytes.
@@ -41,8 +42,22 @@ impl Core {
     /// A right password whose hash is not what the policy asks for is hashed anew in the background.
     ///
     /// # Errors
-    /// [`Error::Busy`] when too much hashing waits; [`Error::Unavailable`].
+    /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Busy`] when too much hashing waits;
+    /// [`Error::Unavailable`].
     pub async fn check_password(
+        &self,
+        realm: &RealmView,
+        user: Option<&UserRecord>,
+        name: &str,
+        password: Secret,
+        ip: &str,
+    ) -> Result<Proof, Error> {
+        let limited = self.begin_limited_login(realm, ip, Some((name, &password))).await?;
+        let proof = self.verify_password(realm, user, name, password, ip).await?;
+        self.end_limited_login(limited, proof).await
+    }
+
+    async fn verify_password(
         &self,
         realm: &RealmView,
         user: Option<&UserRecord>,
@@ -88,8 +103,46 @@ impl Core {
     /// or counter once. `before` is his attempt that was right in the same request, if any.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Unavailable`].
     pub async fn check_otp(
+        &self,
+        realm: &RealmView,
+        user: &UserRecord,
+        (chosen, code): (Option<&str>, &str),
+        ip: &str,
+        mut before: RightAttempt,
+    ) -> Result<Proof, Error> {
+        let limited = match self.begin_limited_login(realm, ip, None).await {
+            Ok(limited) => limited.filter(|_| is_guess(code)),
+            Err(error) => {
+                before.settle(&self.sessions).await?;
+                return Err(error);
+            }
+        };
+        let proof = self.verify_otp(realm, user, (chosen, code), ip, before).await?;
+        self.end_limited_login(limited, proof).await
+    }
+
+    /// Rejects an OTP for an unknown username. It takes as long, and counts against `ip`, like a wrong OTP of a user.
+    ///
+    /// # Errors
+    /// As [`Core::check_otp`].
+    pub async fn reject_otp_of_unknown_user(
+        &self,
+        realm: &RealmView,
+        code: &str,
+        ip: &str,
+    ) -> Result<(), Error> {
+        let limited = self.begin_limited_login(realm, ip, None).await?.filter(|_| is_guess(code));
+        if let Admission::Allowed(reservation) = attempts::reserve(&self.sessions, &realm.realm, None).await?
+        {
+            attempts::settle(&self.sessions, reservation, AttemptOutcome::Failure { secondary: true }, ip)
+                .await?;
+        }
+        self.end_limited_login(limited, Proof::Wrong).await.map(drop)
+    }
+
+    async fn verify_otp(
         &self,
         realm: &RealmView,
         user: &UserRecord,
@@ -256,7 +309,12 @@ impl Core {
             OtpKind::Totp => {
                 let now_secs = view.now().secs().unsigned_abs();
                 let Some(step) = otp.matched_step(&code, now_secs, window) else { return Ok(None) };
-                step_to_take(realm, user, credential, &otp, step)
+                let to_take = step_to_take(realm, user, credential, &otp, step);
+                // Prevents replay: the step's marker may have been lost with the Raft log.
+                if to_take.is_some() && predates_epoch(&view, accepted_from(&otp, step, window)) {
+                    return Ok(None);
+                }
+                to_take
             }
             OtpKind::Hotp => {
                 // Stored before the answer: such a code never grows old, so a counter that fell back would take it again.
@@ -312,6 +370,17 @@ impl Core {
         });
         Ok(())
     }
+}
+
+/// A missing OTP is not a guess: a client of the password grant may first try without one.
+fn is_guess(code: &str) -> bool {
+    !code.is_empty()
+}
+
+/// The earliest time at which the OTP of a TOTP step is accepted, given the look-ahead window.
+fn accepted_from(otp: &Otp, step: u64, window: u32) -> UnixMs {
+    let secs = step.saturating_sub(window.into()).saturating_mul(otp.parameters().period);
+    UnixMs::from_secs(i64::try_from(secs).unwrap_or(0))
 }
 
 /// `None` where the realm takes a code again.

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, flows::providers::Authenticator};
+use keyraft_core::{Error, abuse_limits, flows::providers::Authenticator};
 use keyraft_web::{Fields, page::redirect};
 
 use crate::{
@@ -113,7 +113,12 @@ async fn answer(journey: &mut Journey, prompt: Prompt, form: &Fields) -> Result<
     if form.has("cancel") && cancellable.contains(&prompt.authenticator) {
         return Ok(Some(journey.tell(Refused::AccessDenied).await));
     }
-    authenticators::verify(journey, &prompt, form).await
+    let verified = authenticators::verify(journey, &prompt, form).await;
+    if matches!(verified, Err(Error::RateLimited)) && prompt.authenticator != Authenticator::RegistrationForm
+    {
+        journey.event("LOGIN_ERROR", Some(abuse_limits::EVENT_ERROR), &[]);
+    }
+    verified
 }
 
 /// Whether this very login was finished before: its form is of the past.

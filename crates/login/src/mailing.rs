@@ -8,9 +8,12 @@ use keyraft_core::{
     mail::{MailError, Message},
 };
 use keyraft_model::{DurationMs, Event};
-use keyraft_web::{extract::query_value, mail::Letter};
+use keyraft_web::{
+    extract::query_value,
+    mail::{Letter, MailedLink},
+};
 
-use crate::journey::Journey;
+use crate::{journey::Journey, view};
 
 /// The address of a link for this login, and how long it works.
 pub(crate) async fn link(
@@ -19,13 +22,18 @@ pub(crate) async fn link(
     user: &UserRecord,
     execution: Option<&str>,
 ) -> Result<(String, DurationMs), Error> {
+    let (token, lifespan) = token(journey, purpose, user);
+    Ok((address(journey, &token, execution).await?, lifespan))
+}
+
+fn token(journey: &Journey, purpose: Purpose, user: &UserRecord) -> (ActionToken, DurationMs) {
     let realm = &journey.browser.realm;
     let lifespan = purpose.lifespan(&realm.realm);
     let issuer = journey.browser.origin.issuer(&realm.realm);
     let client_id = &journey.request.client_id;
     let mut token = ActionToken::new(purpose, &issuer, &user.user, client_id, journey.now, lifespan);
     token.asid = Some(journey.asid());
-    Ok((address(journey, &token, execution).await?, lifespan))
+    (token, lifespan)
 }
 
 /// The address of a link with what continues this login.
@@ -35,8 +43,11 @@ pub(crate) async fn address(
     execution: Option<&str>,
 ) -> Result<String, Error> {
     let key = token.sign(journey.core(), &journey.browser.realm).await?;
-    let url = journey.url("action-token", execution, false);
-    Ok(url.replacen('?', &format!("?key={}&", query_value(&key)), 1))
+    Ok(with_key(&journey.url("action-token", execution, false), &key))
+}
+
+fn with_key(url: &str, key: &str) -> String {
+    url.replacen('?', &format!("?key={}&", query_value(key)), 1)
 }
 
 /// Sends a letter now.
@@ -53,12 +64,28 @@ pub(crate) async fn send(
     sent
 }
 
-/// Sends a letter after the answer: how long it takes must not tell that there is somebody to send it to.
-pub(crate) fn send_later(journey: &Journey, kind: &str, user: &UserRecord, to: String, letter: Letter) {
+/// Counts, signs and sends a password reset link after the response, whose timing must not reveal the account.
+pub(crate) fn send_reset_later(journey: &Journey, user: &UserRecord, to: String, execution: &str) {
+    let kind = "SEND_RESET_PASSWORD";
     let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
     let (sent_event, failed_event) = (event(journey, kind, user, true), event(journey, kind, user, false));
+    let (token, lifespan) = token(journey, Purpose::ResetCredentials, user);
+    let (url, t) = (journey.url("action-token", Some(execution), false), view::texts_for(journey, user));
+    let (user, ip) = (user.user.id.clone(), journey.browser.origin.client_ip);
     tokio::spawn(async move {
-        let sent = core.send_mail(&realm, &message(to, letter)).await;
+        let key = match core.may_send_reset_mail(&realm, &user, ip).await {
+            Ok(true) => token.sign(&core, &realm).await,
+            Ok(false) => return,
+            Err(error) => Err(error),
+        };
+        let sent = match key {
+            Ok(key) => {
+                let link = MailedLink { href: &with_key(&url, &key), lifespan };
+                let letter = Letter::reset_password(&t, realm.realm.title(), link);
+                core.send_mail(&realm, &message(to, letter)).await.map_err(|error| error.to_string())
+            }
+            Err(error) => Err(error.to_string()),
+        };
         if let Err(error) = &sent {
             tracing::warn!(%error, realm = realm.realm.realm, "a mail was not sent");
         }

@@ -81,7 +81,12 @@ pub(crate) async fn authenticate(
     let alias = flow_alias(&request, Flows::of(realm));
     // Each turn answers another execution, so the loop ends.
     let completion = loop {
-        match walk.step(alias).map_err(|refusal| refused(&refusal, alias))? {
+        let step = walk.step(alias).map_err(|refusal| refused(&refusal, alias));
+        if step.is_err() && walk.progress.proven.values().all(String::is_empty) {
+            // A flow without a password ends here for an unknown username. The abuse limit must not reveal that.
+            request.oidc.core.reject_otp_of_unknown_user(realm, otp(&request), &request.asked.ip()).await?;
+        }
+        match step? {
             Step::Done(completion) => break completion,
             Step::Redirect(_) => {
                 return Err(GrantError::StepNotBuilt("identity-provider-redirector".to_owned()));
@@ -107,6 +112,10 @@ pub(crate) async fn authenticate(
         Some(refusal) => Err(refused(&refusal, alias)),
         None => Ok(proven),
     }
+}
+
+fn otp<'a>(request: &Redemption<'a>) -> &'a str {
+    request.params.standard("totp").or_else(|| request.params.standard("otp")).unwrap_or_default()
 }
 
 /// The flow of the client's own, else the realm's. A client's that is gone is named all the same, and refuses: the
@@ -235,9 +244,12 @@ impl Walk<'_> {
     }
 
     async fn code(&mut self) -> Result<(), GrantError> {
-        let Redemption { oidc, asked, params, .. } = self.request;
-        let Some(user) = self.person.user.as_deref() else { return Err(GrantError::Credentials) };
-        let code = params.standard("totp").or_else(|| params.standard("otp")).unwrap_or_default();
+        let Redemption { oidc, asked, .. } = self.request;
+        let code = otp(&self.request);
+        let Some(user) = self.person.user.as_deref() else {
+            oidc.core.reject_otp_of_unknown_user(&asked.realm, code, &asked.ip()).await?;
+            return Err(GrantError::Credentials);
+        };
         let before = std::mem::take(self.attempt);
         match oidc
             .core

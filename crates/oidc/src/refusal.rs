@@ -43,8 +43,15 @@ impl Refusal {
     ///
     /// Busy and unavailable are 503: nothing is known, so the answer is neither yes nor no.
     pub fn failure(error: &keyraft_core::Error) -> Self {
-        log(error);
+        if !matches!(error, keyraft_core::Error::RateLimited) {
+            log(error);
+        }
         match error {
+            keyraft_core::Error::RateLimited => Self::new(
+                StatusCode::TOO_MANY_REQUESTS,
+                ErrorCode::TemporarilyUnavailable,
+                "Too many failed logins from this IP address, try again later",
+            ),
             keyraft_core::Error::Busy | keyraft_core::Error::Unavailable(_) => Self::new(
                 StatusCode::SERVICE_UNAVAILABLE,
                 ErrorCode::TemporarilyUnavailable,

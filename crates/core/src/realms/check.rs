@@ -4,7 +4,7 @@ use keyraft_model::Realm;
 
 use super::MAX_NAME;
 use crate::{
-    Error, RealmView, key_rotation,
+    Error, RealmView, abuse_limits, key_rotation,
     overlay::{fits, invalid},
     user_profile::is_email,
 };
@@ -42,6 +42,7 @@ pub(super) fn check(realm: &Realm, view: &RealmView) -> Result<(), Error> {
     check_times(realm)?;
     check_brute_force(realm)?;
     key_rotation::period(realm)?;
+    abuse_limits::check_settings(realm)?;
     if realm.browser_security_headers.values().any(|value| value.contains(['\n', '\r'])) {
         return Err(invalid("browserSecurityHeaders", "Newline not allowed."));
     }

@@ -59,6 +59,8 @@ async fn send(
     user: &UserRecord,
     address: String,
 ) -> Result<Result<(), Box<Response>>, Error> {
+    let browser = &journey.browser;
+    journey.core().admit_verification_mail(&browser.realm, &user.user.id, browser.origin.client_ip).await?;
     let (link, lifespan) = mailing::link(journey, Purpose::VerifyEmail, user, None).await?;
     let t = view::texts_for(journey, user);
     let letter =

@@ -4,12 +4,9 @@
 //! the response, and every step that depends on the user runs only when the link is opened (`action_link.rs`).
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::{Error, action_tokens::Purpose, flows::providers::Authenticator};
+use keyraft_core::{Error, flows::providers::Authenticator};
 use keyraft_model::FlowId;
-use keyraft_web::{
-    Fields, Page,
-    mail::{Letter, MailedLink},
-};
+use keyraft_web::{Fields, Page};
 
 use crate::{
     auth_session::Door,
@@ -66,6 +63,9 @@ fn email_step(journey: &Journey) -> Result<FlowId, Refusal> {
 /// Emails the link after the response, if the user exists and has an email address.
 async fn send(journey: &mut Journey, name: &str, execution: &FlowId) -> Result<(), Error> {
     journey.tab.attempted.clear();
+    if !journey.core().may_request_reset(&journey.browser.realm, journey.browser.origin.client_ip).await? {
+        return Ok(());
+    }
     let Some(user) = journey.find_user(name).await?.filter(|user| user.user.enabled) else {
         journey.event("RESET_PASSWORD_ERROR", Some("user_not_found"), &[("username", name)]);
         return Ok(());
@@ -74,11 +74,6 @@ async fn send(journey: &mut Journey, name: &str, execution: &FlowId) -> Result<(
         journey.event("RESET_PASSWORD_ERROR", Some("invalid_email"), &[("username", name)]);
         return Ok(());
     };
-    let (link, lifespan) =
-        mailing::link(journey, Purpose::ResetCredentials, &user, Some(execution.as_str())).await?;
-    let t = view::texts_for(journey, &user);
-    let letter =
-        Letter::reset_password(&t, journey.browser.realm.realm.title(), MailedLink { href: &link, lifespan });
-    mailing::send_later(journey, "SEND_RESET_PASSWORD", &user, address, letter);
+    mailing::send_reset_later(journey, &user, address, execution.as_str());
     Ok(())
 }

@@ -3,12 +3,7 @@
 use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_cluster::command::AttemptOutcome;
-use keyraft_core::{
-    Error,
-    attempts::{self, Admission},
-    proof::Proof,
-};
+use keyraft_core::{Error, proof::Proof};
 use keyraft_web::{Fields, Page};
 
 use crate::{
@@ -50,10 +45,10 @@ pub(super) async fn verify(
     prompt: &Prompt,
     form: &Fields,
 ) -> Result<Option<Response>, Error> {
-    let Some(user) = journey.user.clone() else {
-        return reject_unknown_user(journey, prompt).await.map(Some);
-    };
     let code = form.get("otp").or_else(|| form.get("totp")).unwrap_or_default();
+    let Some(user) = journey.user.clone() else {
+        return reject_unknown_user(journey, prompt, code).await.map(Some);
+    };
     let chosen = form.filled("selectedCredentialId");
     let ip = journey.browser.origin.client_ip.to_string();
     let realm = Arc::clone(&journey.browser.realm);
@@ -79,11 +74,9 @@ pub(super) async fn verify(
 }
 
 /// Every OTP is wrong for an unknown username, and takes as long as counting a failure does.
-async fn reject_unknown_user(journey: &mut Journey, prompt: &Prompt) -> Result<Response, Error> {
-    let (sessions, realm) = (&journey.core().sessions, &journey.browser.realm.realm);
-    if let Admission::Allowed(reservation) = attempts::reserve(sessions, realm, None).await? {
-        attempts::settle(sessions, reservation, AttemptOutcome::Failure { secondary: true }, "").await?;
-    }
+async fn reject_unknown_user(journey: &mut Journey, prompt: &Prompt, code: &str) -> Result<Response, Error> {
+    let ip = journey.browser.origin.client_ip.to_string();
+    journey.core().reject_otp_of_unknown_user(&journey.browser.realm, code, &ip).await?;
     journey.event("LOGIN_ERROR", Some("user_not_found"), &[]);
     journey.page(prompt, Notice::WrongCode).await
 }

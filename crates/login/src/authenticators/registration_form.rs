@@ -76,6 +76,9 @@ pub(super) async fn verify(
         return again(journey, prompt, given, faults).await;
     }
     let invitation = journey.invited.as_ref().map(|invited| invited.invitation.clone());
+    if invitation.is_none() {
+        core.admit_registration(&realm, journey.browser.origin.client_ip).await?;
+    }
     let told = told(&given);
     let first_password = match parts.password {
         Password::OnForm => FirstPassword::Given(Secret::new(password.unwrap_or_default())),

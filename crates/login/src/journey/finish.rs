@@ -204,10 +204,7 @@ impl Journey {
 
     /// Whether the tab's proofs are of a login that was finished, or ended by signing its user out everywhere.
     pub(crate) async fn is_over(&self) -> Result<bool, Error> {
-        // A mailed link proves nothing to a flow, and is taken once by itself.
-        let Some(user) = self.tab.user.as_ref().filter(|_| !self.tab.proven.is_empty()) else {
-            return Ok(false);
-        };
+        let Some(user) = &self.tab.user else { return Ok(false) };
         let (view, realm) = (self.core().sessions.view().await?, &self.browser.realm.realm.id);
         Ok(view.is_login_taken(realm, user, &self.login_id())
             || view.is_proof_void(realm, user, self.tab.proven_at))

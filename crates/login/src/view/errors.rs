@@ -113,6 +113,7 @@ fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -> Response 
     let id = RequestId::current();
     let (status, key) = match error {
         Error::Busy => (StatusCode::SERVICE_UNAVAILABLE, "tooManyTries"),
+        Error::RateLimited => (StatusCode::TOO_MANY_REQUESTS, "rateLimitedMessage"),
         Error::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, "tryAgainLater"),
         Error::NotFound(_)
         | Error::Conflict { .. }
@@ -124,7 +125,9 @@ fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -> Response 
         | Error::Internal(_) => (StatusCode::INTERNAL_SERVER_ERROR, "internalServerError"),
     };
     let source = std::error::Error::source(error).map(ToString::to_string);
-    tracing::error!(%error, source, "a login could not go on");
+    if status.is_server_error() {
+        tracing::error!(%error, source, "a login could not go on");
+    }
     let (sentence, advice) = (t.get(key), advice(t, key, ""));
     let advice = advice.as_deref();
     let page = ErrorPage { t, frame, sentence: &sentence, advice, id, at, back: None, restart: None };
