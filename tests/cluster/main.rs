@@ -15,6 +15,7 @@ mod clock;
 mod crush;
 mod data;
 mod database;
+mod eligibility;
 mod faults;
 mod load;
 mod login;

@@ -25,6 +25,7 @@ mod device;
 mod discovery;
 mod docs;
 mod doors;
+mod eligibility;
 mod escalation;
 mod events;
 mod exchange;

@@ -4,6 +4,7 @@ use http::StatusCode;
 use keyraft_core::{
     ClientView, UserRecord,
     action_tokens::{ActionToken, Purpose},
+    eligibility, federation,
     mail::{self, Message, Smtp},
     realms::MASKED,
     required_actions::Action,
@@ -104,9 +105,7 @@ impl Asked {
         let lifespan = DurationMs::from_secs(query.number("lifespan")?.unwrap_or(default).max(0));
         let address = record.user.email.clone().filter(|address| !address.is_empty());
         let address = address.ok_or_else(|| Error::message("User email missing"))?;
-        if !record.user.enabled {
-            return Err(Error::message("User is disabled"));
-        }
+        eligibility::check_user(&cx.realm, record).map_err(|_| Error::message("User is disabled"))?;
         let (client_id, redirect_uri) = (query.get("client_id"), query.get("redirect_uri"));
         if redirect_uri.is_some() && client_id.is_none() {
             return Err(Error::message("Client id missing"));
@@ -152,6 +151,10 @@ impl Asked {
         record: &UserRecord,
         actions: Vec<String>,
     ) -> Result<Reply, Error> {
+        let sets_password = actions.iter().any(|action| action == Action::UpdatePassword.alias());
+        if sets_password && !federation::may_reset_password(&record.user) {
+            return Err(Error::message("Can't reset password by email as user federation is not supported"));
+        }
         let (href, lifespan) = self.link(cx, record, Purpose::ExecuteActions, Some(actions.clone())).await?;
         let t = texts(cx, &record.user);
         let link = MailedLink { href: &href, lifespan };

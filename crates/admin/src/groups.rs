@@ -202,7 +202,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_named("group-id", "Could not find group by id")?;
     told("GroupRepresentation", || json!({"id": group.id.as_str(), "name": group.name}));
-    cx.core.delete_group(&cx.realm, &group.id).await?;
+    cx.core.delete_group(&cx.realm, &group.id, &cx.authority).await?;
     Ok(Reply::Nothing)
 }
 

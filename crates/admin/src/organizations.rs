@@ -146,13 +146,13 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
         Err(Error::Body(Fault::Empty)) => return Err(Error::confused()),
         given => given?,
     };
-    cx.core.update_organization(&cx.realm, organization, &given).await.map_err(refused)?;
+    cx.core.update_organization(&cx.realm, organization, &given, &cx.authority).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE organizations/{org-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
-    cx.core.delete_organization(&cx.realm, &organization.id).await?;
+    cx.core.delete_organization(&cx.realm, &organization.id, &cx.authority).await?;
     Ok(Reply::Nothing)
 }

@@ -81,6 +81,9 @@ async fn route(
     if !asked.is_secure_enough() {
         return Err(Error::Described(StatusCode::FORBIDDEN, "invalid_request", "HTTPS required".to_owned()));
     }
+    if keyraft_core::eligibility::check_realm(&asked.realm).is_err() {
+        return Err(Error::Described(StatusCode::FORBIDDEN, "access_denied", "Realm not enabled".to_owned()));
+    }
     let path = crate::dispatch::segments(request.uri().path()).ok_or_else(Error::no_path)?;
     let (provider, id) = (path.get(3).map(String::as_str), path.get(4).map(String::as_str));
     let method = request.method().clone();

@@ -1,13 +1,11 @@
 //! `user-storage`, and what is asked of directories: there are none in this release, so each is told so as Keycloak does
 //! where a directory is not there or does not answer.
 
+use keyraft_core::federation::USER_STORAGE;
 use keyraft_model::Component;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, json as body, reply::Reply};
-
-/// `providerType` of directories.
-const USER_STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
 
 fn storage(cx: &Context, variable: &str) -> Result<Component, Error> {
     let id = cx.parameter(variable);
@@ -47,9 +45,10 @@ pub(crate) async fn remove_imported(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `POST user-storage/{id}/unlink-users`.
+/// `POST user-storage/{id}/unlink-users`: the provider's users become local users.
 pub(crate) async fn unlink(cx: Context) -> Result<Reply, Error> {
-    storage(&cx, "id")?;
+    let provider = storage(&cx, "id")?;
+    cx.core.unlink_users(&cx.realm, &provider.id).await?;
     Ok(Reply::Nothing)
 }
 

@@ -59,12 +59,11 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 
 /// A list of users; brief where the query asks for it, with `access` where Keycloak has it.
 pub(crate) async fn listed(cx: &Context, users: &[User], access: bool) -> Result<Reply, Error> {
-    let profile = cx.realm.profile();
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
     let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.realm.realm.id, users).await?) };
     let shown = users.iter().map(|user| {
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
-        let mut user = representation::user(user, profile, totp);
+        let mut user = representation::user(&cx.realm, user, totp);
         if access {
             representation::put(&mut user, "access", json!({"manage": cx.authority.has(Right::ManageUsers)}));
         }
@@ -179,7 +178,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let profile = cx.realm.profile();
     let totp = cx.core.has_otp(&cx.realm.realm.id, &record.user.id).await?;
-    let mut shown = representation::user(&record.user, profile, Some(totp));
+    let mut shown = representation::user(&cx.realm, &record.user, Some(totp));
     if !brokers::all(&cx.realm.realm).is_empty() {
         let links = links::of_user(&cx.realm, &record.user).into_iter().cloned().map(Value::from);
         let not_before = shown.shift_remove("notBefore");
@@ -211,7 +210,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let user = &record.user;
     told("UserRepresentation", || json!({"id": user.id.as_str(), "username": user.username}));
-    cx.core.delete_user(&cx.realm, &record.user.id).await?;
+    cx.core.delete_user(&cx.realm, &record.user.id, &cx.authority).await?;
     Ok(Reply::Nothing)
 }
 

@@ -133,6 +133,23 @@ impl Authority {
         let held = authz::held_roles(realm, user);
         held.iter().filter_map(|role| self.sources.powers.get(&role.id)).all(|power| self.sources.has(power))
     }
+
+    /// Refuses a caller who lacks a permission that the user has.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub fn require_user(&self, realm: &RealmView, user: &UserRecord) -> Result<(), Error> {
+        if self.covers_user(realm, user) {
+            Ok(())
+        } else {
+            Err(Error::Denied("the user has more authority than the caller"))
+        }
+    }
+
+    /// Whether the caller has every permission that a user of the realm can have.
+    pub fn covers_everyone(&self) -> bool {
+        self.sources.powers.values().all(|power| self.sources.has(power))
+    }
 }
 
 impl Sources {

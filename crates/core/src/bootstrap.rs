@@ -106,7 +106,8 @@ async fn add_first(
     Ok(())
 }
 
-/// Adds an administrator to a `master` that is there, for who has lost every other one.
+/// Adds an administrator to a `master` that is there, for who has lost every other one. A disabled `master` is enabled,
+/// because the new administrator could not sign in otherwise.
 ///
 /// # Errors
 /// [`Error::NotFound`] without `master`; [`Error::Conflict`] when the name is taken; [`Error::Busy`];
@@ -120,6 +121,12 @@ pub async fn add_admin(store: &Db, hasher: &Hasher, first: &FirstAdmin, now: Uni
     let realm = &parts.realm.id;
     let result = store
         .write(async |tx| {
+            if let Some(mut found) = keyraft_store::realms::find(&tx, realm).await?
+                && !found.value.enabled
+            {
+                found.value.enabled = true;
+                keyraft_store::realms::update(&tx, &found.value, found.ver).await?;
+            }
             if let Some(entry) = &made.client {
                 clients::insert(&tx, realm, &entry.client).await?;
             }

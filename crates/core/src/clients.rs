@@ -195,6 +195,10 @@ impl Core {
             return Err(invalid("clientId", "Could not delete client"));
         }
         self.may_change(realm, &view.client, by).await?;
+        // Holders of its composite roles would lose permissions, and could then be taken over.
+        if !by.covers(realm, realm.roles.of(Some(&view.client.id)).map(|role| &role.id)) {
+            return Err(Error::Denied("a role of the client carries more authority than the caller has"));
+        }
         let (of, id) = (&realm.realm.id, &view.client.id);
         let was_there = self.write(async |tx| clients::delete(&tx, of, id).await).await?;
         if !was_there {

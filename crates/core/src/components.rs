@@ -12,12 +12,12 @@ pub use providers::{Provider, of_type, provider, takes, types};
 
 use crate::{
     Core, Error, RealmView, audit,
+    federation::USER_STORAGE,
     overlay::{fits, invalid, multi_attributes, text},
     realms::MASKED,
     user_profile::UserProfile,
 };
 
-const USER_STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
 const USER_PROFILE: &str = keyraft_model::component::USER_PROFILE_PROVIDER;
 const PROFILE: &str = "kc.user.profile.config";
 

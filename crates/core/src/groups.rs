@@ -76,8 +76,8 @@ impl Core {
     /// Moves a group under `parent`, or to the top. Its members then hold what their new ancestors give them.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when a sibling has the name, [`Error::Invalid`] for a circle, [`Error::Denied`] when an
-    /// ancestor gives authority that the caller does not have.
+    /// [`Error::Conflict`] when a sibling has the name, [`Error::Invalid`] for a circle, [`Error::Denied`] when the
+    /// group or an old or new ancestor gives authority that the caller does not have.
     pub async fn move_group(
         &self,
         realm: &RealmView,
@@ -85,6 +85,7 @@ impl Core {
         parent: Option<&GroupId>,
         by: &Authority,
     ) -> Result<(), Error> {
+        may_take_away(realm, [group], by)?;
         let (of, id) = (&realm.realm.id, &group.id);
         let written = self
             .write(async |tx| {
@@ -128,8 +129,12 @@ impl Core {
     /// Deletes a group with all that stands in it.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn delete_group(&self, realm: &RealmView, id: &GroupId) -> Result<(), Error> {
+    /// [`Error::NotFound`]; [`Error::Denied`] when the group, an ancestor or a subgroup gives authority that the caller
+    /// does not have.
+    pub async fn delete_group(&self, realm: &RealmView, id: &GroupId, by: &Authority) -> Result<(), Error> {
+        let is_deleted =
+            |group: &&Group| realm.groups.with_ancestors(&group.id).iter().any(|of| of.id == *id);
+        may_take_away(realm, realm.groups.iter().filter(is_deleted), by)?;
         let of = &realm.realm.id;
         let was_there = self.write(async |tx| groups::delete(&tx, of, id).await).await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("group")) }
@@ -167,6 +172,23 @@ impl Core {
 pub fn may_join(realm: &RealmView, group: &GroupId, by: &Authority) -> bool {
     let line = realm.tree_of(group).with_ancestors(group);
     by.covers(realm, line.into_iter().flat_map(|group| &group.roles))
+}
+
+/// Refuses to change what the members of these groups hold if that is more than the caller holds.
+///
+/// Prevents privilege escalation: a member who lost the roles could be taken over, and would get them back when the group
+/// is restored. Groups of organizations give no permissions, and have no ancestors in the realm's tree.
+fn may_take_away<'a>(
+    realm: &'a RealmView,
+    groups: impl IntoIterator<Item = &'a Group>,
+    by: &Authority,
+) -> Result<(), Error> {
+    let lines = groups.into_iter().flat_map(|group| realm.groups.with_ancestors(&group.id));
+    if by.covers(realm, lines.flat_map(|group| &group.roles)) {
+        Ok(())
+    } else {
+        Err(Error::Denied("the group carries more authority than the caller has"))
+    }
 }
 
 fn name_of(given: &Rest) -> Result<&str, Error> {

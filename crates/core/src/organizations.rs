@@ -17,7 +17,9 @@ pub use invitations::Asking;
 pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
 
 use crate::{
-    Core, Error, RealmView, audit, brokers,
+    Core, Error, RealmView, audit,
+    authority::Authority,
+    brokers,
     overlay::{flag, invalid, multi_attributes, text},
     roles::taken,
 };
@@ -48,12 +50,14 @@ impl Core {
     /// Replaces an organization; attributes that do not come are kept, everything else that does not is none.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when the name is taken; [`Error::Invalid`] with Keycloak's sentence; [`Error::NotFound`].
+    /// [`Error::Conflict`] when the name is taken; [`Error::Invalid`] with Keycloak's sentence; [`Error::NotFound`];
+    /// [`Error::Denied`] when it would enable or disable a managed member who has more authority than the caller.
     pub async fn update_organization(
         &self,
         view: &RealmView,
         organization: &Organization,
         given: &Rest,
+        by: &Authority,
     ) -> Result<(), Error> {
         let name = text(given, "name").unwrap_or_default();
         let is_free = view.organizations.find_by_name(name).is_none_or(|other| other.id == organization.id);
@@ -64,6 +68,9 @@ impl Core {
             return Err(invalid("alias", "Cannot change the alias"));
         }
         let renewed = check::filled(view, given, organization)?;
+        if renewed.enabled != organization.enabled {
+            self.require_managed_members(view, &organization.id, by).await?;
+        }
         let (realm, id, renewed) = (&view.realm.id, &organization.id, &renewed);
         let written = self
             .write(async |tx| {
@@ -84,8 +91,14 @@ impl Core {
     /// identity providers are the realm's again.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn delete_organization(&self, view: &RealmView, id: &OrganizationId) -> Result<(), Error> {
+    /// [`Error::NotFound`]; [`Error::Denied`] when a managed member has more authority than the caller.
+    pub async fn delete_organization(
+        &self,
+        view: &RealmView,
+        id: &OrganizationId,
+        by: &Authority,
+    ) -> Result<(), Error> {
+        self.require_managed_members(view, id, by).await?;
         let realm = &view.realm.id;
         let managed = MemberQuery { managed: Some(true), ..MemberQuery::default() };
         let (managed, groups) = (&managed, &GroupId::from(id.as_str()));
@@ -113,6 +126,25 @@ impl Core {
         Ok(())
     }
 
+    /// Refuses a caller who lacks a permission of a managed member: those are disabled and deleted with the organization.
+    async fn require_managed_members(
+        &self,
+        view: &RealmView,
+        id: &OrganizationId,
+        by: &Authority,
+    ) -> Result<(), Error> {
+        if by.covers_everyone() {
+            return Ok(());
+        }
+        let managed = MemberQuery { managed: Some(true), ..MemberQuery::default() };
+        for member in self.list_organization_members(view, id, &managed, (0, None)).await? {
+            if let Some(found) = users::load(&self.store, &view.realm.id, &member.id).await? {
+                by.require_user(view, &found.value)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Makes a user a member.
     ///
     /// # Errors
@@ -134,12 +166,13 @@ impl Core {
     /// Takes a member out; one who is a user for its sake alone is deleted.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
+    /// [`Error::NotFound`]; [`Error::Denied`] when a managed member has more authority than the caller.
     pub async fn leave_organization(
         &self,
         view: &RealmView,
         id: &OrganizationId,
         user: &UserId,
+        by: &Authority,
     ) -> Result<(), Error> {
         let (realm, unique_email) = (&view.realm.id, !view.realm.duplicate_emails_allowed);
         let is_gone = self
@@ -147,6 +180,8 @@ impl Core {
                 let mut found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound("user"))?;
                 let membership = found.value.membership(id).ok_or(Error::NotFound("member"))?;
                 if membership.managed {
+                    let record = users::load(&tx, realm, user).await?.ok_or(Error::NotFound("user"))?;
+                    by.require_user(view, &record.value)?;
                     users::delete(&tx, realm, user).await?;
                     return Ok(true);
                 }

@@ -5,11 +5,11 @@ use keyraft_crypto::{
     password::{Hash, HashParameters},
     random,
 };
-use keyraft_model::{Credential, UnixMs, User, UserId};
-use keyraft_store::{credentials, users};
+use keyraft_model::{Credential, RealmId, UnixMs, User, UserId};
+use keyraft_store::{Tx, credentials, users};
 
 use crate::{
-    Core, Error, RealmView, UserRecord,
+    Core, Error, RealmView, UserRecord, federation,
     policies::password::{PasswordPolicy, Subject, Violation},
     proof::MAX_PASSWORD,
 };
@@ -21,11 +21,17 @@ pub const PASSWORD_HISTORY: &str = "password-history";
 /// The required action that a temporary password brings.
 pub const UPDATE_PASSWORD: &str = "UPDATE_PASSWORD";
 
+/// The password belongs to a user federation provider.
+const READ_ONLY: Violation = Violation { key: "readOnlyPasswordMessage", argument: None };
+
 /// Days in milliseconds.
 const DAY_MS: i64 = 86_400_000;
 
 impl Core {
-    /// Whether a user may have that password: the inner error is the first policy that it breaks.
+    /// Whether a user may choose that password: the inner error is the first policy that it breaks.
+    ///
+    /// A user who is linked to a user federation provider can only replace a password that is stored here. If the provider
+    /// is read-only, that password must also be temporary or expired, because the user could not sign in otherwise.
     ///
     /// # Errors
     /// [`Error::Busy`]; [`Error::Unavailable`].
@@ -36,11 +42,34 @@ impl Core {
         password: &Secret,
         ip: &str,
     ) -> Result<Result<(), Violation>, Error> {
+        if federation::link(&user.user).is_some() && !self.may_replace_linked(realm, &user.user).await? {
+            return Ok(Err(READ_ONLY));
+        }
+        self.meets_policy(realm, &user.user, password, ip).await
+    }
+
+    async fn may_replace_linked(&self, realm: &RealmView, user: &User) -> Result<bool, Error> {
+        let stored = self.credentials(&realm.realm.id, &user.id).await?;
+        let now = self.sessions.view().await?.now();
+        let is_due = user.required_actions.iter().any(|action| action == UPDATE_PASSWORD)
+            || PasswordPolicy::of(realm.realm.password_policy.as_deref()).has_expired(&stored, now);
+        Ok(stored.iter().any(|held| held.kind == PASSWORD)
+            && (is_due || !federation::is_read_only(realm, user)))
+    }
+
+    /// Checks a new password of an existing user against the realm's policy, including the history.
+    pub(crate) async fn meets_policy(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        password: &Secret,
+        ip: &str,
+    ) -> Result<Result<(), Violation>, Error> {
         let policy = PasswordPolicy::of(realm.realm.password_policy.as_deref());
-        if let Err(violation) = check_new(&policy, &user.user, password).await {
+        if let Err(violation) = check_new(&policy, user, password).await {
             return Ok(Err(violation));
         }
-        let stored = self.credentials(&realm.realm.id, &user.user.id).await?;
+        let stored = self.credentials(&realm.realm.id, &user.id).await?;
         self.is_unused(&policy, &stored, password, ip).await
     }
 
@@ -112,30 +141,7 @@ impl Core {
         let (id, unique_email) = (&realm.realm.id, !realm.realm.duplicate_emails_allowed);
         self.write(async |tx| {
             let Some(mut found) = users::find(&tx, id, user).await? else { return Ok(()) };
-            let stored = credentials::list(&tx, id, user).await?;
-            let values: Vec<_> = stored.iter().map(|held| held.value.clone()).collect();
-            let kept: Vec<_> = remembered(&policy, &values, now).map(|kept| kept.id.clone()).collect();
-            let mut replaced = None;
-            for held in &stored {
-                match held.value.kind.as_str() {
-                    PASSWORD if kept.contains(&held.value.id) && replaced.is_none() => {
-                        replaced = Some(held.value.clone());
-                        credentials::delete(&tx, id, user, &held.value.id).await?;
-                    }
-                    PASSWORD => {
-                        credentials::delete(&tx, id, user, &held.value.id).await?;
-                    }
-                    PASSWORD_HISTORY if !kept.contains(&held.value.id) => {
-                        credentials::delete(&tx, id, user, &held.value.id).await?;
-                    }
-                    _ => {}
-                }
-            }
-            if let Some(old) = replaced {
-                let old = Credential { id: random::uuid().into(), kind: PASSWORD_HISTORY.into(), ..old };
-                credentials::insert(&tx, id, user, &old).await?;
-            }
-            credentials::insert(&tx, id, user, &credential).await?;
+            replace(&tx, (id, user), &credential, &policy, now).await?;
             found.value.required_actions.retain(|action| action != UPDATE_PASSWORD);
             if temporary {
                 found.value.required_actions.push(UPDATE_PASSWORD.to_owned());
@@ -146,6 +152,34 @@ impl Core {
         .await?;
         Ok(())
     }
+}
+
+/// Stores a user's new password. The previous one joins the history, which is trimmed to what the policy needs.
+pub(crate) async fn replace(
+    tx: &Tx,
+    (realm, user): (&RealmId, &UserId),
+    password: &Credential,
+    policy: &PasswordPolicy,
+    now: UnixMs,
+) -> Result<(), keyraft_store::Error> {
+    let stored: Vec<_> =
+        credentials::list(tx, realm, user).await?.into_iter().map(|held| held.value).collect();
+    let kept: Vec<_> = remembered(policy, &stored, now).map(|kept| kept.id.clone()).collect();
+    let mut previous = None;
+    for held in stored {
+        let is_kept = kept.contains(&held.id);
+        if held.kind == PASSWORD || (held.kind == PASSWORD_HISTORY && !is_kept) {
+            credentials::delete(tx, realm, user, &held.id).await?;
+        }
+        if held.kind == PASSWORD && is_kept && previous.is_none() {
+            previous = Some(held);
+        }
+    }
+    if let Some(previous) = previous {
+        let entry = Credential { id: random::uuid().into(), kind: PASSWORD_HISTORY.into(), ..previous };
+        credentials::insert(tx, realm, user, &entry).await?;
+    }
+    credentials::insert(tx, realm, user, password).await.map(drop)
 }
 
 /// Checks a new password but for its history.

@@ -104,7 +104,12 @@ impl Core {
                 return Err(Error::Conflict { what: "realm", name: name.to_owned() });
             }
         }
-        check(&changed(&view.realm, given)?, view)?;
+        let wanted = changed(&view.realm, given)?;
+        // Its administrators' tokens would stop working, so nobody could enable it again.
+        if view.realm.realm == MASTER && view.realm.enabled && !wanted.enabled {
+            return Err(invalid("enabled", "Can't disable master realm"));
+        }
+        check(&wanted, view)?;
         check_password_policy(given).await?;
         let default_groups = default_groups(view, given, by)?;
         let id = &view.realm.id;

@@ -122,7 +122,8 @@ impl Core {
             let sentence = format!("{} is default role of the realm and cannot be removed.", role.name);
             return Err(invalid("name", sentence));
         }
-        if by.is_admin_role(&role.id) && !by.may_give(realm, &role.id) {
+        // Also for a composite role: its holders would lose permissions, and could then be taken over.
+        if !by.may_give(realm, &role.id) {
             return Err(Error::Denied("the role carries more authority than the caller has"));
         }
         let (of, id) = (&realm.realm.id, &role.id);

@@ -2,7 +2,8 @@
 //!
 //! A user's attributes pass through the realm's user profile, his password through its policy; nothing is
 //! written when either refuses. Whoever would take over an account (a new password, address or name) must
-//! have all the authority that its owner has: else he would give himself the owner's roles.
+//! have all the authority that its owner has: else he would give himself the owner's roles. The same holds for
+//! enabling, disabling and deleting an account, which would let a lesser administrator lock out a greater one.
 
 mod names;
 mod own_profile;
@@ -11,17 +12,18 @@ use keyraft_crypto::Secret;
 use keyraft_model::{
     ClientUuid, Credential, GroupId, Invitation, MultiAttributes, Rest, UnixMs, User, UserId, text as fold,
 };
-use keyraft_store::{RolesOf, Source, Tx, credentials, invitations, role_lists, users};
+use keyraft_store::{RolesOf, Source, credentials, invitations, role_lists, users};
 pub use keyraft_store::{UserQuery, users::search};
 use serde_json::Value;
 
 use crate::{
     Core, Error, RealmView, UserRecord, attempts, audit,
     authority::Authority,
+    eligibility, federation,
     groups::may_join,
     links,
     overlay::{flag, invalid, objects, text, texts},
-    passwords::{PASSWORD, UPDATE_PASSWORD, check_new},
+    passwords::{self, PASSWORD, UPDATE_PASSWORD, check_new},
     policies::password::PasswordPolicy,
     user_profile::{self, Change, Editor, ROOT},
 };
@@ -122,7 +124,7 @@ impl Core {
     ///
     /// # Errors
     /// As [`Core::create_user`]; [`Error::Denied`] when the user holds more authority than the caller and would
-    /// be taken over.
+    /// be taken over, enabled or disabled; [`Error::Invalid`] for an `enabled` that may only repeat what was shown.
     pub async fn update_user(
         &self,
         realm: &RealmView,
@@ -134,27 +136,34 @@ impl Core {
         if given.contains_key("credentials") {
             // A hash is costly: what would be refused anyway is refused before it.
             judged(&self.store, realm, record, given, by).await?;
+            // After the permission check: the answer tells whether a password is the user's current one.
+            for password in objects(given, "credentials").filter_map(|new| text(new, "value")) {
+                let checked = self.meets_policy(realm, &record.user, &Secret::new(password), ip).await?;
+                checked.map_err(Error::Password)?;
+            }
         }
         let now = self.sessions.view().await?.now();
         let new = self.new_credentials(realm, &record.user, given, now, ip).await?;
         let actions = texts(given, "requiredActions").map(|actions| known_actions(realm, actions));
         let (of, id, unique_email) =
             (&realm.realm.id, &record.user.id, !realm.realm.duplicate_emails_allowed);
-        let (new, actions) = (&new, &actions);
+        let policy = PasswordPolicy::of(realm.realm.password_policy.as_deref());
+        let (new, actions, policy) = (&new, &actions, &policy);
         let written = self
             .write(async |tx| {
                 // Laid over the user as he stands now: what came meanwhile and is not named here stays.
                 let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound("user"))?;
                 let values = judged(&tx, realm, &found.value, given, by).await?;
-                if !new.is_empty() && !by.covers_user(realm, &found.value) {
-                    return Err(Error::Denied("the user has more authority than the caller"));
-                }
                 let mut user = found.value.user;
                 change(&mut user, values, given, actions.as_deref());
                 add_temporary(&mut user, new);
                 users::update(&tx, of, &user, found.ver, unique_email).await?;
                 for new in new {
-                    put_credential(&tx, of, id, &new.credential).await?;
+                    if new.credential.kind == PASSWORD {
+                        passwords::replace(&tx, (of, id), &new.credential, policy, now).await?;
+                    } else {
+                        credentials::insert(&tx, of, id, &new.credential).await?;
+                    }
                 }
                 Ok::<_, Error>(())
             })
@@ -174,13 +183,16 @@ impl Core {
     /// Deletes a user with all that is his, sessions included.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn delete_user(&self, realm: &RealmView, id: &UserId) -> Result<(), Error> {
+    /// [`Error::NotFound`]; [`Error::Denied`] when the user holds more authority than the caller.
+    pub async fn delete_user(&self, realm: &RealmView, id: &UserId, by: &Authority) -> Result<(), Error> {
         let of = &realm.realm.id;
-        let was_there = self.write(async |tx| users::delete(&tx, of, id).await).await?;
-        if !was_there {
-            return Err(Error::NotFound("user"));
-        }
+        self.write(async |tx| {
+            let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound("user"))?;
+            by.require_user(realm, &found.value)?;
+            users::delete(&tx, of, id).await?;
+            Ok::<_, Error>(())
+        })
+        .await?;
         self.sessions.end_of_user(of, id).await?;
         Ok(())
     }
@@ -234,12 +246,8 @@ impl Core {
         by: &Authority,
         ip: &str,
     ) -> Result<(), Error> {
-        if !by.covers_user(realm, record) {
-            return Err(Error::Denied("the user has more authority than the caller"));
-        }
-        if let Err(violation) = self.may_be_password(realm, record, &new.password, ip).await? {
-            return Err(Error::Password(violation));
-        }
+        by.require_user(realm, record)?;
+        self.meets_policy(realm, &record.user, &new.password, ip).await?.map_err(Error::Password)?;
         self.set_password(realm, &record.user.id, new.password, new.temporary, ip).await
     }
 
@@ -322,23 +330,6 @@ impl Core {
     }
 }
 
-/// Replaces the password by a password; anything else is added.
-async fn put_credential(
-    tx: &Tx,
-    of: &keyraft_model::RealmId,
-    user: &UserId,
-    credential: &Credential,
-) -> Result<(), keyraft_store::Error> {
-    if credential.kind == PASSWORD {
-        for held in credentials::list(tx, of, user).await? {
-            if held.value.kind == PASSWORD {
-                credentials::delete(tx, of, user, &held.value.id).await?;
-            }
-        }
-    }
-    credentials::insert(tx, of, user, credential).await.map(|_| ())
-}
-
 /// The groups that a new user joins: the realm's and those that his representation names by path.
 fn joined(realm: &RealmView, given: &Rest, by: &Authority) -> Result<Vec<GroupId>, Error> {
     let mut groups = realm.realm.default_groups.clone();
@@ -367,11 +358,38 @@ async fn judged(
     let attributes = given_attributes(given, Some(&stored));
     names::are_free(on, realm, &attributes, Some(&record.user.id)).await?;
     let values = check(realm, &attributes, Some((&record.user, &stored)))?;
-    let takes_over = ["username", "email"].iter().any(|name| values.get(*name) != stored.get(*name));
-    if takes_over && !by.covers_user(realm, record) {
-        return Err(Error::Denied("the user has more authority than the caller"));
+    let changes_access = ["username", "email"].iter().any(|name| values.get(*name) != stored.get(*name))
+        || objects(given, "credentials").next().is_some()
+        || flag(given, "enabled").is_some_and(|enabled| enabled != record.user.enabled)
+        || (unlinks(given) && federation::link(&record.user).is_some());
+    if changes_access {
+        by.require_user(realm, record)?;
     }
+    keep_enabled(realm, &record.user, given)?;
     Ok(values)
+}
+
+/// Whether a representation makes the user a local one: its `federationLink` is blank.
+fn unlinks(given: &Rest) -> bool {
+    text(given, "federationLink").is_some_and(|link| link.trim().is_empty())
+}
+
+/// Protects the stored `enabled` from a read-modify-write.
+///
+/// A user whose organization or federation provider is disabled is shown with `enabled: false`. Storing that would keep
+/// the user disabled after the cause is gone, and ignoring it would drop a deliberate change. So it is refused, as Keycloak
+/// refuses it, unless it is the only field and thus cannot have come from a read.
+fn keep_enabled(realm: &RealmView, stored: &User, given: &Rest) -> Result<(), Error> {
+    let is_ambiguous = stored.enabled
+        && flag(given, "enabled") == Some(false)
+        && given.iter().any(|(name, value)| name != "enabled" && !value.is_null());
+    match eligibility::check_account(realm, stored) {
+        Err(cause) if is_ambiguous => Err(invalid(
+            "enabled",
+            format!("The user is shown as disabled because {cause}. Leave out 'enabled', or send it alone."),
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Lays over a user what a representation says; `actions` are its required actions.
@@ -380,6 +398,9 @@ fn change(user: &mut User, values: MultiAttributes, given: &Rest, actions: Optio
     user.email_verified = flag(given, "emailVerified").unwrap_or(user.email_verified);
     if let Some(actions) = actions {
         user.required_actions = actions.to_vec();
+    }
+    if unlinks(given) {
+        user.federation_link = None;
     }
     if let Some(enabled) = flag(given, "enabled") {
         user.enabled = enabled;

@@ -10,6 +10,7 @@ use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
     action_tokens::{ActionToken, Purpose, Unusable},
+    eligibility, federation,
     flows::providers::Authenticator,
     required_actions::Action,
 };
@@ -51,7 +52,7 @@ async fn lead(login: &Login, arrival: &Arrival, key: &str) -> Result<Response, E
     };
     let user = core.user(realm, &UserId::from(token.sub.as_str())).await?;
     let Some(user) = user else { return refuse(login, arrival, Some(&token), "invalidUserMessage").await };
-    if !user.user.enabled {
+    if eligibility::check_user(realm, &user).is_err() {
         return refuse(login, arrival, Some(&token), "accountDisabledMessage").await;
     }
     // The mail went to an address that is his no more: whoever reads it there must not become him.
@@ -65,7 +66,11 @@ async fn lead(login: &Login, arrival: &Arrival, key: &str) -> Result<Response, E
     if !is_done && core.is_link_spent(realm, &token).await? {
         return refuse(login, arrival, Some(&token), "expiredActionMessage").await;
     }
-    if purpose == Purpose::ResetCredentials && !realm.realm.reset_password_allowed {
+    let sets_password = purpose == Purpose::ResetCredentials
+        || token.rqac.iter().flatten().any(|action| action == "UPDATE_PASSWORD");
+    if (purpose == Purpose::ResetCredentials && !realm.realm.reset_password_allowed)
+        || (sets_password && !federation::may_reset_password(&user.user))
+    {
         return refuse(login, arrival, Some(&token), "resetCredentialNotAllowedMessage").await;
     }
     let Some((mut journey, is_own)) = journey(login, arrival, &token).await? else {

@@ -15,7 +15,8 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::{
-    Error, UserRecord, policies::password::PasswordPolicy, required_actions::Action, user_profile::Fault,
+    Error, UserRecord, federation, policies::password::PasswordPolicy, required_actions::Action,
+    user_profile::Fault,
 };
 use keyraft_web::Fields;
 
@@ -117,7 +118,9 @@ fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
     if realm.verify_email && !user.user.email_verified {
         names.insert("VERIFY_EMAIL".into());
     }
-    if !update_profile::faults(journey, user).is_empty() {
+    if !federation::is_read_only(&journey.browser.realm, &user.user)
+        && !update_profile::faults(journey, user).is_empty()
+    {
         names.insert("VERIFY_PROFILE".into());
     }
     let credentials = journey.credentials.as_deref().unwrap_or_default();

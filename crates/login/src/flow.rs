@@ -19,7 +19,7 @@ pub(crate) mod tree;
 
 use std::collections::BTreeMap;
 
-use keyraft_core::flows::providers::Authenticator;
+use keyraft_core::{eligibility::Ineligible, flows::providers::Authenticator};
 use keyraft_model::FlowId;
 
 pub(crate) use self::interpreter::{Context, Outcome, Status};
@@ -71,6 +71,9 @@ pub enum Refusal {
     /// `deny-access-authenticator` was reached. Holds the configured message or message key.
     #[error("the flow denies access")]
     Denied(Option<String>),
+    /// The user may not have tokens.
+    #[error(transparent)]
+    Ineligible(Ineligible),
     /// The user is not a member of the organization with this name, or of any.
     #[error("the user is not a member of a required organization")]
     NotMember(Option<String>),

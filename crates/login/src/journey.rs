@@ -19,8 +19,8 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::{
-    Core, Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, flows::providers::Authenticator,
-    required_actions::Action,
+    Core, Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, eligibility,
+    flows::providers::Authenticator, required_actions::Action,
 };
 use keyraft_crypto::digest;
 use keyraft_model::{Credential, UnixMs, UserId};
@@ -139,7 +139,10 @@ impl Journey {
             identity::clear(&mut browser.cookies);
         }
         if let Some(found) = &identity
-            && !core.user(&browser.realm, &found.session.user).await?.is_some_and(|user| user.user.enabled)
+            && core
+                .user(&browser.realm, &found.session.user)
+                .await?
+                .is_none_or(|user| eligibility::check_user(&browser.realm, &user).is_err())
         {
             // Enabled again, he signs in anew: a session that met its user disabled is over, as in Keycloak.
             core.sessions.end(&found.session.sid, Kind::Online).await?;
@@ -246,9 +249,6 @@ impl Journey {
         let Some(user) = self.user.clone() else {
             return Ok(self.refuse(&Refusal::NoWay).await);
         };
-        if !user.user.enabled {
-            return Ok(view::error(self, StatusCode::BAD_REQUEST, "accountDisabledMessage"));
-        }
         // The client named whom it means: a code for anybody else would sign the wrong person in there.
         if self.request.subject.as_deref().is_some_and(|subject| subject != user.user.id.as_str()) {
             return Ok(self.tell(Refused::LoginRequired).await);

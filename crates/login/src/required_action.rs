@@ -29,7 +29,7 @@ async fn page(journey: &mut Journey) -> Result<Option<Response>, Error> {
     if !journey.is_done().await? {
         return Ok(None);
     }
-    let Some(user) = journey.user.clone().filter(|user| user.user.enabled) else { return Ok(None) };
+    let Some(user) = journey.user.clone() else { return Ok(None) };
     match actions::due(journey, &user).await? {
         Ok(Some(action)) => match actions::prepare(journey, action, &user).await? {
             Prepared::Show => Ok(Some(journey.action_page(action, &Notice::Due))),
@@ -55,7 +55,7 @@ async fn take(journey: &mut Journey, query: &Fields, form: &Fields) -> Result<Op
     if !is_ours || !journey.is_done().await? {
         return Ok(None);
     }
-    let Some(user) = journey.user.clone().filter(|user| user.user.enabled) else { return Ok(None) };
+    let Some(user) = journey.user.clone() else { return Ok(None) };
     let Ok(Some(action)) = actions::due(journey, &user).await? else { return Ok(None) };
     if query.filled("execution") != Some(action.alias()) {
         return Ok(None);

@@ -106,7 +106,9 @@ async fn behind(
     let live = match live::check(oidc, &realm, &view, &token).await {
         Ok(live) => live,
         Err(Dead::Failure(error)) => return Err(error.into()),
-        Err(Dead::Revoked | Dead::ClientDisabled | Dead::UserDisabled | Dead::NoSession) => {
+        Err(
+            Dead::Revoked | Dead::RealmDisabled | Dead::ClientDisabled | Dead::UserDisabled | Dead::NoSession,
+        ) => {
             return Err(BearerError::Unauthorized);
         }
     };

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use keyraft_cluster::session::Notes;
 use keyraft_core::user_profile::{Change, Editor};
 use keyraft_core::{
-    Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, flows::providers::Authenticator,
-    policies::password::PasswordPolicy, proof::Proof, required_actions::Action, user_profile,
+    Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, federation,
+    flows::providers::Authenticator, policies::password::PasswordPolicy, proof::Proof,
+    required_actions::Action, user_profile,
 };
 use keyraft_crypto::Secret;
 use keyraft_login::authenticators::{
@@ -230,13 +231,13 @@ impl Walk<'_> {
             Proof::Right(attempt) => {
                 *self.attempt = attempt;
                 // Only who knows the password learns that the account is disabled.
-                if user.is_some_and(|user| user.user.enabled) {
+                if user.is_some_and(|user| self.request.is_eligible(user)) {
                     Ok(())
                 } else {
                     Err(GrantError::AccountDisabled)
                 }
             }
-            Proof::Wrong | Proof::Locked if user.is_some_and(|user| !user.user.enabled) => {
+            Proof::Wrong | Proof::Locked if user.is_some_and(|user| !self.request.is_eligible(user)) => {
                 Err(GrantError::CredentialsOfDisabled)
             }
             Proof::Wrong | Proof::Locked => Err(GrantError::Credentials),
@@ -267,7 +268,7 @@ impl Walk<'_> {
 
     async fn finish(self, completion: &Completion) -> Result<Arc<UserRecord>, GrantError> {
         let user = self.person.user.ok_or(GrantError::Credentials)?;
-        if !user.user.enabled {
+        if !self.request.is_eligible(&user) {
             return Err(GrantError::AccountDisabled);
         }
         if completion.is_below(self.level) {
@@ -296,7 +297,11 @@ fn is_incomplete(request: &Redemption<'_>, user: &UserRecord, has_expired: bool)
     // Those that the realm has switched off too, as in Keycloak: a form cannot tell that they are settled.
     let is_due = !user.user.required_actions.is_empty() || (has_expired && is_enabled("UPDATE_PASSWORD"));
     let is_unverified = realm.realm.verify_email && !user.user.email_verified && is_enabled("VERIFY_EMAIL");
-    is_due || is_unverified || (is_enabled("VERIFY_PROFILE") && has_faults(request, user))
+    is_due
+        || is_unverified
+        || (is_enabled("VERIFY_PROFILE")
+            && !federation::is_read_only(realm, &user.user)
+            && has_faults(request, user))
 }
 
 fn has_faults(request: &Redemption<'_>, user: &UserRecord) -> bool {

@@ -11,7 +11,7 @@ pub mod token_exchange;
 use std::sync::{Arc, OnceLock};
 
 use http::StatusCode;
-use keyraft_core::{ClientView, UserRecord};
+use keyraft_core::{ClientView, UserRecord, eligibility};
 use keyraft_model::UserId;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -231,6 +231,13 @@ impl<'a> Redemption<'a> {
     /// The user of that row, if he may have tokens.
     async fn enabled_user(&self, id: &keyraft_model::UserId) -> Result<Arc<UserRecord>, GrantError> {
         let user = self.oidc.core.user(&self.asked.realm, id).await?;
-        user.filter(|user| user.user.enabled).ok_or(GrantError::UserDisabled)
+        user.filter(|user| self.is_eligible(user)).ok_or(GrantError::UserDisabled)
+    }
+
+    /// Whether this client may get tokens for the user now. Each grant has its own error for a refusal.
+    pub(crate) fn is_eligible(&self, user: &UserRecord) -> bool {
+        eligibility::check(&self.asked.realm, self.client, user)
+            .inspect_err(|cause| tracing::debug!(%cause, "grant refused"))
+            .is_ok()
     }
 }

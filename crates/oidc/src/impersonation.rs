@@ -10,6 +10,7 @@ use keyraft_cluster::{
 use keyraft_core::{
     Error, RealmView, UserRecord,
     authority::{Asker, Authority},
+    eligibility,
     sessions::{self, Started},
 };
 use keyraft_login::identity;
@@ -23,7 +24,8 @@ use crate::{Oidc, backchannel};
 ///
 /// # Errors
 ///
-/// [`Error::Denied`] when the user has more authority than the caller: he would give it to himself.
+/// [`Error::Denied`] when the user has more authority than the caller: he would give it to himself. Also
+/// when the user or the realm is disabled.
 /// [`Error::Unavailable`].
 pub async fn sign_in(
     oidc: &Oidc,
@@ -33,9 +35,10 @@ pub async fn sign_in(
     cookies: &mut CookieJar,
 ) -> Result<(), Error> {
     let (asker, authority) = by;
-    if !authority.covers_user(realm, user) {
-        return Err(Error::Denied("the user has more authority than the caller"));
-    }
+    authority.require_user(realm, user)?;
+    eligibility::check_realm(realm)
+        .and_then(|()| eligibility::check_user(realm, user))
+        .map_err(|_| Error::Denied("the user may not have a session"))?;
     let issuer = origin.issuer(&realm.realm);
     if let Some(present) = identity::find(&oidc.core, realm, &issuer, cookies).await? {
         let of = (present.session.sid.as_str(), Kind::Online);

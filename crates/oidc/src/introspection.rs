@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use keyraft_cluster::View;
 use keyraft_cluster::session::Notes;
-use keyraft_core::ClientView;
+use keyraft_core::{ClientView, eligibility};
 use keyraft_model::Event;
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
@@ -118,7 +118,7 @@ async fn answer(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Option<Ve
     if !asked.is_secure_enough() {
         return Err(IntrospectionError::Plain);
     }
-    if !asked.realm.realm.enabled {
+    if eligibility::check_realm(&asked.realm).is_err() {
         return Err(IntrospectionError::RealmDisabled);
     }
     let client = client_auth::authenticate(oidc, asked, params).await?;
@@ -145,7 +145,9 @@ async fn answer(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Option<Ve
     let live = match live::check(oidc, &asked.realm, &view, &token).await {
         Ok(live) => live,
         Err(Dead::Failure(error)) => return Err(error.into()),
-        Err(Dead::Revoked | Dead::ClientDisabled | Dead::UserDisabled | Dead::NoSession) => return Ok(None),
+        Err(
+            Dead::Revoked | Dead::RealmDisabled | Dead::ClientDisabled | Dead::UserDisabled | Dead::NoSession,
+        ) => return Ok(None),
     };
     let question = Question { oidc, asked, client: &client, token: &token, live: &live, view: &view };
     Ok(question.answer(is_hinted).await?)

@@ -1,4 +1,4 @@
-//! Whether an access token still counts: nobody is disabled, nothing was revoked, its session lives.
+//! Whether an access token still counts: nobody is disabled, nothing was revoked or withdrawn, its session lives.
 //!
 //! Everything is looked up as it stands now. A token's claims say only where to look; the user is the session's,
 //! whatever the token's `sub` says.
@@ -7,10 +7,14 @@ use std::sync::Arc;
 
 use keyraft_cluster::View;
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_core::{ClientView, Error, RealmView, UserRecord, limits, mappers::pairwise, sessions};
+use keyraft_core::eligibility::{self, Ineligible};
+use keyraft_core::{
+    ClientView, Error, RealmView, UserRecord, consent_screen, limits, mappers::pairwise, sessions,
+};
 use keyraft_model::UserId;
 
 use crate::Oidc;
+use crate::tokens::GrantedScopes;
 use crate::tokens::issue::not_before;
 use crate::tokens::verify::Token;
 
@@ -28,13 +32,16 @@ pub(crate) struct Live {
 /// Why a token does not count any more. The texts are those of challenges.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Dead {
-    /// Revoked, from before a `notBefore`, or of a client that is gone.
+    /// Revoked, from before a `notBefore`, of a client that is gone, or no longer covered by the user's consent.
     #[error("Token verification failed")]
     Revoked,
+    /// The realm is disabled.
+    #[error("Realm not enabled")]
+    RealmDisabled,
     /// The client is disabled.
     #[error("Client disabled")]
     ClientDisabled,
-    /// The user is disabled.
+    /// The user is disabled, directly or through an organization or a federation provider.
     #[error("User disabled")]
     UserDisabled,
     /// The session ended, or the client's part in it.
@@ -43,6 +50,20 @@ pub(crate) enum Dead {
     /// It cannot be known now.
     #[error("something behind us failed")]
     Failure(#[from] Error),
+}
+
+impl From<Ineligible> for Dead {
+    fn from(cause: Ineligible) -> Self {
+        tracing::debug!(%cause, "token rejected");
+        match cause {
+            Ineligible::RealmDisabled => Self::RealmDisabled,
+            Ineligible::ClientDisabled => Self::ClientDisabled,
+            Ineligible::UserDisabled
+            | Ineligible::OrganizationDisabled
+            | Ineligible::ProviderDisabled
+            | Ineligible::ProviderMissing => Self::UserDisabled,
+        }
+    }
 }
 
 /// Finds out whether a token counts.
@@ -58,9 +79,7 @@ pub(crate) async fn check(
 ) -> Result<Live, Dead> {
     let azp = token.text("azp").ok_or(Dead::Revoked)?;
     let client = oidc.core.client(realm, azp).await?.ok_or(Dead::Revoked)?;
-    if !client.client.enabled {
-        return Err(Dead::ClientDisabled);
-    }
+    eligibility::check_client(realm, &client)?;
     let jti = token.text("jti").ok_or(Dead::Revoked)?;
     if is_of_lost_epoch(view, token) || view.is_revoked(&realm.realm.id, jti) {
         return Err(Dead::Revoked);
@@ -77,11 +96,31 @@ pub(crate) async fn check(
         }
         None => (own_account(oidc, realm, &client, token).await?, None),
     };
-    let user = user.filter(|user| user.user.enabled).ok_or(Dead::UserDisabled)?;
-    if token.issued() < not_before(realm, &client, &user) {
+    let user = user.ok_or(Dead::UserDisabled)?;
+    eligibility::check_user(realm, &user)?;
+    // An exchanged token of a service account must not outlive the account's own client.
+    if let Some(owner) = user.user.service_account_client.as_ref().filter(|id| **id != client.client.id) {
+        let owner = oidc.core.client_by_id(realm, owner).await?.ok_or(Dead::Revoked)?;
+        eligibility::check_client(realm, &owner)?;
+    }
+    if token.issued() < not_before(realm, &client, &user) || !has_consent(realm, &client, &user, token) {
         return Err(Dead::Revoked);
     }
     Ok(Live { client, user, session })
+}
+
+/// Whether the user's consent still covers the token, by the rule of a refresh.
+///
+/// An exchanged token may have no client session that a withdrawal could end, so it needs the consent itself, as the
+/// exchange did. A service account is never asked for consent.
+fn has_consent(realm: &RealmView, client: &ClientView, user: &UserRecord, token: &Token) -> bool {
+    if !client.client.consent_required || user.user.service_account_client.is_some() {
+        return true;
+    }
+    let given = user.consents.iter().find(|consent| consent.client == client.client.id);
+    let scopes = GrantedScopes::of(realm, client, token.text("scope"));
+    let asked = consent_screen::asked_for(realm, &client.client, user, scopes.iter());
+    (given.is_some() || !token.is_exchanged()) && !consent_screen::is_missing(&asked, given)
 }
 
 /// The session of a token, with the client still in it since before the token was issued.

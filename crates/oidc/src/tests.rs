@@ -278,7 +278,7 @@ async fn what_is_disabled_gives_no_tokens_and_kills_those_that_are_out() {
 
     house.change_realm("a", |realm| realm.enabled = false).await;
     assert_eq!(refresh().await.error(), error(403, "access_denied", "Realm not enabled"));
-    assert_eq!(house.userinfo("a", &tokens.get("access_token")).await.status, 200, "as the original");
+    assert_eq!(house.userinfo("a", &tokens.get("access_token")).await.status, 401);
     house.change_realm("a", |realm| realm.enabled = true).await;
 
     house.change_client("a", "app", |client| client.enabled = false).await;

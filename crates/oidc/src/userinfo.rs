@@ -1,7 +1,7 @@
 //! `GET` and `POST /realms/{realm}/protocol/openid-connect/userinfo` (OpenID Connect Core section 5.3).
 //!
-//! Errors have no body: the challenge says it (RFC 6750 section 3). It works while the realm is disabled, as
-//! Keycloak's does.
+//! Errors have no body: the challenge says it (RFC 6750 section 3). Unlike Keycloak's, it rejects the tokens of a
+//! disabled realm.
 
 use axum::body::Body;
 use axum::extract::State;
@@ -76,9 +76,13 @@ impl UserinfoError {
             Self::Invalid
             | Self::Lightweight
             | Self::Unprotected(_)
-            | Self::Dead(Dead::Revoked | Dead::ClientDisabled | Dead::UserDisabled | Dead::NoSession) => {
-                (StatusCode::UNAUTHORIZED, Some(invalid()))
-            }
+            | Self::Dead(
+                Dead::Revoked
+                | Dead::RealmDisabled
+                | Dead::ClientDisabled
+                | Dead::UserDisabled
+                | Dead::NoSession,
+            ) => (StatusCode::UNAUTHORIZED, Some(invalid())),
             Self::NotOpenId => (StatusCode::FORBIDDEN, Some(("insufficient_scope", self.to_string()))),
             Self::Ambiguous => {
                 let body = r#"{"error":"HTTP 401 Unauthorized"}"#;

@@ -160,7 +160,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/{group-id}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let group = group(&cx)?;
-    cx.core.delete_group(&cx.realm, &group.id).await?;
+    cx.core.delete_group(&cx.realm, &group.id, &cx.authority).await?;
     Ok(Reply::Nothing)
 }
 

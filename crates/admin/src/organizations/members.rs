@@ -1,8 +1,6 @@
 //! `organizations/{org-id}/members`: users who belong to an organization.
 
-use keyraft_core::{
-    Error as CoreError, UserRecord, authority::Right, organizations::Members, user_profile::UserProfile,
-};
+use keyraft_core::{Error as CoreError, UserRecord, authority::Right, organizations::Members};
 use keyraft_model::{Organization, User, UserId};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -33,8 +31,8 @@ async fn user(cx: &Context) -> Result<Arc<UserRecord>, Error> {
 }
 
 /// As Keycloak's `MemberRepresentation`. `totp`: whether he has a one-time code; `None` for the brief form.
-fn as_member(user: &User, of: &Organization, profile: &UserProfile, totp: Option<bool>) -> Value {
-    let mut shown = representation::user(user, profile, totp);
+fn as_member(cx: &Context, user: &User, of: &Organization, totp: Option<bool>) -> Value {
+    let mut shown = representation::user(&cx.realm, user, totp);
     let managed = user.membership(&of.id).is_some_and(|membership| membership.managed);
     let kind = KINDS.iter().find(|(_, of_managed)| *of_managed == managed);
     put(&mut shown, "membershipType", kind.map_or("", |(name, _)| *name));
@@ -52,10 +50,9 @@ pub(super) async fn listed(
         return Ok(Reply::Json(json!([])));
     }
     let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.realm.realm.id, members).await?) };
-    let profile = cx.realm.profile();
     let shown = members.iter().map(|user| {
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
-        as_member(user, of, profile, totp)
+        as_member(cx, user, of, totp)
     });
     Ok(Reply::Json(shown.collect()))
 }
@@ -92,8 +89,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let record = member(&cx).await?;
     let totp = cx.core.has_otp(&cx.realm.realm.id, &record.user.id).await?;
-    let profile = cx.realm.profile();
-    Ok(Reply::Json(as_member(&record.user, found(&cx)?, profile, Some(totp))))
+    Ok(Reply::Json(as_member(&cx, &record.user, found(&cx)?, Some(totp))))
 }
 
 /// What an event about a membership keeps: the organization.
@@ -120,7 +116,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
     told_of(organization);
     let id = UserId::from(cx.parameter("member-id"));
-    let left = cx.core.leave_organization(&cx.realm, &organization.id, &id).await;
+    let left = cx.core.leave_organization(&cx.realm, &organization.id, &id, &cx.authority).await;
     left.map_err(|error| match error {
         CoreError::NotFound(_) => Error::no_path(),
         other => other.into(),

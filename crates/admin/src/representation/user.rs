@@ -1,8 +1,10 @@
 //! Users and their credentials.
 
 use keyraft_core::{
+    RealmView,
     authority::{Authority, Right},
-    user_profile::{Editor, UserProfile},
+    eligibility,
+    user_profile::Editor,
 };
 use keyraft_model::{Credential, User};
 use serde_json::{Value, json};
@@ -10,8 +12,9 @@ use serde_json::{Value, json};
 use super::{Members, put, put_some};
 
 /// A user as Keycloak's `UserRepresentation`, without `access`. `totp`: whether he has a one-time code; `None`
-/// for the brief form.
-pub(crate) fn user(user: &User, profile: &UserProfile, totp: Option<bool>) -> Members {
+/// for the brief form. `enabled` is also false while the user's organization or federation provider is disabled.
+pub(crate) fn user(realm: &RealmView, user: &User, totp: Option<bool>) -> Members {
+    let profile = realm.profile();
     let mut shown = Members::new();
     let visible = |name: &str| profile.may_view(name, Editor::Admin);
     put(&mut shown, "id", user.id.as_str());
@@ -24,7 +27,7 @@ pub(crate) fn user(user: &User, profile: &UserProfile, totp: Option<bool>) -> Me
         let attributes = profile.visible(user, Editor::Admin);
         put_some(&mut shown, "attributes", (!attributes.is_empty()).then(|| json!(attributes)));
     }
-    put(&mut shown, "enabled", user.enabled);
+    put(&mut shown, "enabled", eligibility::check_account(realm, user).is_ok());
     put(&mut shown, "createdTimestamp", user.created_timestamp);
     if let Some(totp) = totp {
         put(&mut shown, "totp", totp);

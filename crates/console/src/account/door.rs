@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode};
+use keyraft_core::eligibility::{self, Ineligible};
+use keyraft_core::user_profile::Editor;
 use keyraft_core::{Core, Error, RealmView, UserRecord, authz};
 use keyraft_crypto::random;
 use keyraft_login::identity::{self, Identity};
@@ -54,7 +56,8 @@ impl Visitor {
             return Err(Box::new(failure::no_page(&call.headers, Some(call.id), "Realm does not exist")));
         };
         let account = core.client(&realm, ACCOUNT).await.map_err(|error| unavailable(&error))?;
-        let Some(account) = account.filter(|account| account.client.enabled) else {
+        let console = core.client(&realm, CLIENT).await.map_err(|error| unavailable(&error))?;
+        let Some((account, console)) = account.filter(|account| account.client.enabled).zip(console) else {
             return Err(Box::new(failure::no_page(&call.headers, Some(call.id), SWITCHED_OFF)));
         };
         let t = Messages::for_locale(&realm.realm, &Locales::read(&call.headers, &call.query));
@@ -77,9 +80,9 @@ impl Visitor {
             return Err(Box::new(page::redirect(StatusCode::FOUND, &format!("{home}{here}"))));
         }
         let user = core.user(&realm, &identity.session.user).await.map_err(|error| unavailable(&error))?;
-        let Some(user) = user.filter(|user| user.user.enabled) else {
-            return Err(Box::new(refusal.page(StatusCode::FORBIDDEN, "accountDisabledMessage")));
-        };
+        let user = user.ok_or_else(|| Box::new(refusal.ineligible(Ineligible::UserDisabled)))?;
+        // The cookie may come from a login to any client, so the checks of a login to this one are repeated.
+        eligibility::check(&realm, &console, &user).map_err(|cause| Box::new(refusal.ineligible(cause)))?;
         let may = authz::held_roles(&realm, &user).iter().any(|role| {
             role.client.as_ref() == Some(&account.client.id) && one_of.contains(&role.name.as_str())
         });
@@ -112,7 +115,14 @@ impl Visitor {
 
     /// What to call the person.
     pub(super) fn person(&self) -> &str {
-        self.user.user.email.as_deref().filter(|email| !email.is_empty()).unwrap_or(&self.user.user.username)
+        let email =
+            self.user.user.email.as_deref().filter(|email| !email.is_empty() && self.may_view("email"));
+        email.unwrap_or(&self.user.user.username)
+    }
+
+    /// Whether the realm's user profile lets users see this attribute of their own.
+    pub(super) fn may_view(&self, attribute: &str) -> bool {
+        self.realm.profile().may_view(attribute, Editor::User)
     }
 
     /// The token of this session's forms.
@@ -151,6 +161,18 @@ struct Refusal<'a> {
 }
 
 impl Refusal<'_> {
+    fn ineligible(&self, cause: Ineligible) -> Response {
+        let key = match cause {
+            Ineligible::RealmDisabled => "realmNotEnabledMessage",
+            Ineligible::ClientDisabled => "clientDisabledMessage",
+            Ineligible::UserDisabled
+            | Ineligible::OrganizationDisabled
+            | Ineligible::ProviderDisabled
+            | Ineligible::ProviderMissing => "accountDisabledMessage",
+        };
+        self.page(StatusCode::FORBIDDEN, key)
+    }
+
     fn page(&self, status: StatusCode, key: &str) -> Response {
         let t = self.t;
         let frame = Frame::new(t, self.realm.realm.title(), &self.call.origin.root);

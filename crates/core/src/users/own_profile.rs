@@ -5,8 +5,8 @@ use keyraft_store::users;
 
 use super::names;
 use crate::{
-    Core, Error, RealmView,
-    user_profile::{self, Change, Editor},
+    Core, Error, RealmView, federation,
+    user_profile::{self, Change, Editor, Fault},
 };
 
 impl Core {
@@ -14,7 +14,7 @@ impl Core {
     /// asked more than once. An address that is new is not confirmed.
     ///
     /// # Errors
-    /// [`Error::Profile`]; [`Error::Conflict`] (`email`, `username`); [`Error::NotFound`].
+    /// [`Error::Profile`], also for any change to a user of a read-only federation provider; [`Error::Conflict`] (`email`, `username`); [`Error::NotFound`].
     pub async fn update_own_profile(
         &self,
         realm: &RealmView,
@@ -36,10 +36,31 @@ impl Core {
                 email_as_username: settings.registration_email_as_username,
                 scopes,
             });
-            user_profile::set_own_values(&mut found.value, values.map_err(Error::Profile)?);
+            let values = values.map_err(Error::Profile)?;
+            if federation::is_read_only(realm, &found.value) {
+                return unchanged(&stored, &values);
+            }
+            user_profile::set_own_values(&mut found.value, values);
             users::update(&tx, of, &found.value, found.ver, !settings.duplicate_emails_allowed).await?;
             Ok::<_, Error>(())
         })
         .await
     }
+}
+
+/// Reports every attribute that differs as read-only. An empty value is the same as none.
+fn unchanged(stored: &MultiAttributes, wanted: &MultiAttributes) -> Result<(), Error> {
+    let filled = |of: &MultiAttributes, name: &str| -> Vec<String> {
+        of.get(name).into_iter().flatten().filter(|value| !value.is_empty()).cloned().collect()
+    };
+    let added = wanted.keys().filter(|name| !stored.contains_key(*name));
+    let faults: Vec<_> = (stored.keys().chain(added))
+        .filter(|name| filled(stored, name) != filled(wanted, name))
+        .map(|name| Fault {
+            field: name.clone(),
+            message: "error-user-attribute-read-only".into(),
+            params: Vec::new(),
+        })
+        .collect();
+    if faults.is_empty() { Ok(()) } else { Err(Error::Profile(faults)) }
 }

@@ -4,7 +4,7 @@
 //! the response, and every step that depends on the user runs only when the link is opened (`action_link.rs`).
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::{Error, flows::providers::Authenticator};
+use keyraft_core::{Error, eligibility, federation, flows::providers::Authenticator};
 use keyraft_model::FlowId;
 use keyraft_web::{Fields, Page};
 
@@ -66,7 +66,9 @@ async fn send(journey: &mut Journey, name: &str, execution: &FlowId) -> Result<(
     if !journey.core().may_request_reset(&journey.browser.realm, journey.browser.origin.client_ip).await? {
         return Ok(());
     }
-    let Some(user) = journey.find_user(name).await?.filter(|user| user.user.enabled) else {
+    let found = journey.find_user(name).await?;
+    let found = found.filter(|user| eligibility::check_user(&journey.browser.realm, user).is_ok());
+    let Some(user) = found.filter(|user| federation::may_reset_password(&user.user)) else {
         journey.event("RESET_PASSWORD_ERROR", Some("user_not_found"), &[("username", name)]);
         return Ok(());
     };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
-use keyraft_core::{Error, UserRecord, proof::Proof};
+use keyraft_core::{Error, UserRecord, eligibility, proof::Proof};
 use keyraft_crypto::Secret;
 use keyraft_web::{Fields, Page};
 
@@ -69,7 +69,7 @@ pub(super) async fn check(
         journey.event_about(user.as_deref(), "LOGIN_ERROR", Some(error.unwrap_or("user_not_found")), &[]);
         return journey.page(prompt, wrong).await.map(Some);
     };
-    if !user.user.enabled {
+    if eligibility::check_user(&realm, user).is_err() {
         journey.event_about(Some(user), "LOGIN_ERROR", Some("user_disabled"), &[]);
         return journey.page(prompt, Notice::Disabled).await.map(Some);
     }

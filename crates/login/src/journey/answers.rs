@@ -66,6 +66,7 @@ impl Journey {
         let error = match refusal {
             Refusal::NotBuilt(_) => "authenticator_not_supported",
             Refusal::Denied(_) => "access_denied",
+            Refusal::Ineligible(_) => "user_disabled",
             Refusal::NotMember(_) | Refusal::TooManySessions(_) => "generic_authentication_error",
             Refusal::NotConfigured(_) => "credential_setup_required",
             Refusal::NoWay | Refusal::NoCredential => "invalid_user_credentials",
@@ -79,6 +80,7 @@ impl Journey {
             Refusal::Denied(message) => {
                 page(StatusCode::UNAUTHORIZED, message.as_deref().unwrap_or("accessDenied"))
             }
+            Refusal::Ineligible(_) => page(StatusCode::BAD_REQUEST, "accountDisabledMessage"),
             Refusal::NotMember(organization) => view::not_member(self, organization.as_deref()),
             Refusal::TooManySessions(message) => {
                 page(StatusCode::FORBIDDEN, message.as_deref().unwrap_or("sessionLimitExceeded"))

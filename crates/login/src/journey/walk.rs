@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_core::{
-    Error, UserRecord,
+    Error, UserRecord, eligibility,
     flows::providers::{self, Authenticator},
 };
 use keyraft_model::FlowId;
@@ -21,11 +21,9 @@ const ASSUMED: [&[&str]; 2] = [&["password"], &["password", "otp"]];
 impl Journey {
     /// The flow's next step. If the flow has succeeded, [`Journey::completion`] is set too.
     pub(crate) async fn step(&mut self) -> Result<Result<Step, Refusal>, Error> {
-        if self.tab.door == Door::Link {
-            return Ok(Ok(Step::Done(Completion::default())));
-        }
         self.load_credentials().await?;
-        match self.interpret_discreetly() {
+        let is_link = self.tab.door == Door::Link;
+        match if is_link { Ok(Step::Done(Completion::default())) } else { self.interpret_discreetly() } {
             Ok(Step::Ask(prompt)) if !authenticators::is_answerable(prompt.authenticator, self.tab.door) => {
                 Ok(Err(Refusal::NotBuilt(providers::id_of(prompt.authenticator).to_owned())))
             }
@@ -77,6 +75,9 @@ impl Journey {
     /// Applies the rules that the flow has left for the authenticated user.
     async fn refusal_of_user(&self) -> Result<Option<Refusal>, Error> {
         let Some(user) = &self.user else { return Ok(Some(Refusal::NoWay)) };
+        if let Err(reason) = eligibility::check(&self.browser.realm, &self.browser.client, user) {
+            return Ok(Some(Refusal::Ineligible(reason)));
+        }
         if self.completion.requires_membership {
             let aliases = self.login.parts().protocol.organizations(&self.browser, &self.request);
             if let Err(refusal) = organization::check_membership(&self.browser.realm, user, &aliases) {

@@ -28,7 +28,7 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     let scopes = request.requested_scopes()?;
     let user = request.oidc.service_account(&request.asked.realm, &client.id).await?;
     let user = user.ok_or(GrantError::ServiceAccountGone)?;
-    if !user.user.enabled {
+    if !request.is_eligible(&user) {
         return Err(GrantError::ServiceAccountDisabled(user.user.username.clone()));
     }
     let ip = request.asked.ip();

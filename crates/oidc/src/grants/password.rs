@@ -41,6 +41,9 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
 async fn sign_in(request: Redemption<'_>, attempt: &mut RightAttempt) -> Result<Authorization, GrantError> {
     let scopes = request.requested_scopes()?;
     let proven = direct_grant::authenticate(request, attempt).await?;
+    if !request.is_eligible(&proven.user) {
+        return Err(GrantError::AccountDisabled);
+    }
     let asks_for_offline = scopes.is_offline();
     let scopes = scopes.permitted(&request.asked.realm, &proven.user);
     if asks_for_offline && !scopes.is_offline() {

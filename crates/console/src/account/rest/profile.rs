@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use http::StatusCode;
-use keyraft_core::Error;
 use keyraft_core::user_profile::{self, Change, Editor, Fault, UserProfile};
+use keyraft_core::{Error, federation};
 use keyraft_model::{Group, MultiAttributes, Role};
 use serde_json::{Map, Value, json};
 
@@ -57,8 +57,9 @@ fn metadata(call: &Call, profile: &UserProfile) -> Value {
     let Some(attributes) = metadata.get_mut("attributes").and_then(Value::as_array_mut) else {
         return metadata;
     };
+    let is_read_only = federation::is_read_only(&call.bearer.realm, &call.bearer.user.user);
     for attribute in attributes.iter_mut().filter_map(Value::as_object_mut) {
-        if profile.guards_email && attribute.get("name") == Some(&"email".into()) {
+        if is_read_only || (profile.guards_email && attribute.get("name") == Some(&"email".into())) {
             attribute.insert("readOnly".into(), true.into());
         }
         // The original says of the address alone that it has no annotations.

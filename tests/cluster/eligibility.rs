@@ -1,0 +1,61 @@
+//! A disabled organization takes effect on every node at once, and stays in effect without the database.
+
+use anyhow::{Result, ensure};
+use http::Method;
+use keyraft_harness::{Nodes, Weather};
+use serde_json::json;
+
+use super::shop::{Reply, Shop};
+use super::{at_last, skipped};
+
+/// Checks the first definite answer of each node to a refresh.
+async fn expect_everywhere(shop: &Shop, tokens: &Reply, status: u16) -> Result<()> {
+    for node in [1, 2, 0] {
+        let reply = at_last(async || {
+            let reply = shop.refresh(node, tokens.text("refresh_token")?).await?;
+            ensure!(reply.status != 503, "node {node}: {reply:?}");
+            Ok(reply)
+        })
+        .await?;
+        ensure!(reply.status == status, "node {node}: {reply:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn eligibility_holds_on_every_node_and_without_the_database() -> Result<()> {
+    let Some(nodes) = Nodes::start_behind_proxy(env!("CARGO_BIN_EXE_keyraft"), 3).await? else {
+        skipped();
+        return Ok(());
+    };
+    let user = |name: &str| {
+        json!({
+            "username": name, "enabled": true, "email": format!("{name}@example.com"), "firstName": "A", "lastName": "B",
+            "credentials": [{ "type": "password", "value": "long walks" }],
+        })
+    };
+    let members = json!([{ "username": "alice", "membershipType": "MANAGED" }, { "username": "bob" }]);
+    let settings = json!({
+        "organizationsEnabled": true, "users": [user("alice"), user("bob")],
+        "organizations": [{ "id": "acme", "name": "acme", "members": members }],
+    });
+    let server = nodes.server(0)?;
+    let realm = server.realm("managed", settings).await?;
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let sign_in = async |name: &str| {
+        shop.token(0, &[("grant_type", "password"), ("username", name), ("password", "long walks")]).await
+    };
+    let (managed, unmanaged) = (sign_in("alice").await?, sign_in("bob").await?);
+    // Fills each node's cache with the enabled organization.
+    expect_everywhere(&shop, &managed, 200).await?;
+
+    let disabled = json!({ "name": "acme", "enabled": false });
+    server.admin(Method::PUT, &realm.path("/organizations/acme"), Some(disabled)).await?;
+
+    for weather in [Weather::Clear, Weather::Broken] {
+        nodes.weather(weather);
+        expect_everywhere(&shop, &managed, 400).await?;
+        expect_everywhere(&shop, &unmanaged, 200).await?;
+    }
+    Ok(())
+}

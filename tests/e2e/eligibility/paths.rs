@@ -1,0 +1,237 @@
+//! The table of causes and paths.
+
+use anyhow::Result;
+use http::Method;
+use keyraft_harness::{Agent, Answer, Mailbox, Person, Realm};
+use serde_json::{Value, json};
+
+use super::{
+    DIRECTORY, add_provider, admin, begin_action, call, enable_organization, password_grant, person, put,
+    realm, request_reset, submit,
+};
+use crate::{
+    device,
+    exchange::{exchange, service},
+    keyraft,
+    shop::{Reply, Shop, parameter, reply},
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Cause {
+    /// The control: every path works.
+    Nothing,
+    UserDisabled,
+    OrganizationDisabled,
+    OrganizationsOff,
+    ProviderDisabled,
+    ProviderDeleted,
+    ClientDisabled,
+    RealmDisabled,
+}
+
+/// What a path depends on besides the realm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Needs {
+    UserAndClient,
+    User,
+    RealmOnly,
+}
+
+/// The name of a path, what it depends on, and whether it worked.
+type Outcome = (&'static str, Needs, bool);
+
+impl Cause {
+    fn is_federated(self) -> bool {
+        matches!(self, Self::ProviderDisabled | Self::ProviderDeleted)
+    }
+
+    fn closes(self, needs: Needs) -> bool {
+        match self {
+            Self::Nothing => false,
+            Self::RealmDisabled => true,
+            Self::ClientDisabled => needs == Needs::UserAndClient,
+            _ => needs != Needs::RealmOnly,
+        }
+    }
+
+    async fn apply(self, shop: &Shop<'_>) -> Result<()> {
+        let (realm, off, provider) =
+            (shop.realm, json!({ "enabled": false }), format!("/components/{DIRECTORY}"));
+        match self {
+            Self::Nothing => Ok(()),
+            Self::UserDisabled => put(realm, "/users/id-alice", off).await,
+            Self::OrganizationDisabled => enable_organization(realm, false).await,
+            Self::OrganizationsOff => realm.change(json!({ "organizationsEnabled": false })).await,
+            Self::ProviderDisabled => {
+                let mut component = realm.keyraft().read(&realm.path(&provider)).await?;
+                component["config"]["enabled"] = json!(["false"]);
+                put(realm, &provider, component).await
+            }
+            Self::ProviderDeleted => admin(realm, Method::DELETE, &provider, Value::Null).await.map(drop),
+            Self::ClientDisabled => put(realm, &format!("/clients/{}", shop.uuid), off).await,
+            Self::RealmDisabled => realm.change(off).await,
+        }
+    }
+}
+
+/// What the user and the client obtained beforehand. Each browser has its own session, so that a path that ends one
+/// cannot hide a fault in another.
+struct Held {
+    tokens: Reply,
+    offline: Reply,
+    code: String,
+    device_code: String,
+    initial_access: Reply,
+    account_browser: Agent,
+    sso_browser: Agent,
+    action: (Agent, Answer),
+    actions_link: String,
+    /// Federated users get none.
+    reset_link: Option<String>,
+}
+
+impl Held {
+    async fn obtain(shop: &Shop<'_>, alice: &Person, mailbox: &Mailbox, cause: Cause) -> Result<Self> {
+        let (realm, browser) = (shop.realm, || Agent::new(shop.realm.keyraft()));
+        let (device_code, user_code) = device::begin(shop, &[]).await?;
+        device::enter(&mut browser(), shop, &user_code, alice, "accept").await?;
+        let (mut account_browser, mut sso_browser) = (browser(), browser());
+        shop.code(&mut account_browser, alice).await?;
+        shop.code(&mut sso_browser, alice).await?;
+        put(realm, "/users/id-alice/execute-actions-email", json!(["UPDATE_PROFILE"])).await?;
+        let actions_link = mailbox.get(0).await?.link()?;
+        let mut reset_link = None;
+        if !cause.is_federated() {
+            request_reset(shop, &alice.name).await?;
+            reset_link = Some(mailbox.get(1).await?.link()?);
+        }
+        Ok(Self {
+            tokens: shop.sign_in(alice).await?,
+            offline: password_grant(shop, alice, "offline_access").await?,
+            code: shop.code(&mut browser(), alice).await?,
+            device_code,
+            initial_access: admin(realm, Method::POST, "/clients-initial-access", json!({ "count": 1 }))
+                .await?,
+            account_browser,
+            sso_browser,
+            action: begin_action(shop, alice, "UPDATE_PROFILE").await?,
+            actions_link,
+            reset_link,
+        })
+    }
+
+    async fn use_tokens(&self, shop: &Shop<'_>, api: &Shop<'_>, alice: &Person) -> Result<Vec<Outcome>> {
+        let (realm, http) = (shop.realm, shop.realm.keyraft().http());
+        let (access, refresh) = (self.tokens.text("access_token")?, self.tokens.text("refresh_token")?);
+        let account = http.get(format!("{}/account", realm.issuer())).header("accept", "application/json");
+        let register = async |token: &str, name: &str| {
+            let request = http.post(format!("{}/clients-registrations/default", realm.issuer()));
+            reply(request.bearer_auth(token).json(&json!({ "clientId": name }))).await
+        };
+        let replies = [
+            ("password grant", password_grant(shop, alice, "openid").await?),
+            ("code grant", shop.redeem(&self.code).await?),
+            ("device grant", device::poll(shop, &self.device_code, &[]).await?),
+            ("refresh", shop.refresh(refresh).await?),
+            ("offline refresh", shop.refresh(self.offline.text("refresh_token")?).await?),
+            ("exchange", exchange(api, access, &[]).await?),
+            ("userinfo", shop.userinfo(access).await?),
+            ("account API", reply(account.bearer_auth(access)).await?),
+            ("admin API", call(realm, access, Method::GET, "/users", Value::Null).await?),
+            ("client registration", register(access, "by-user").await?),
+        ];
+        let mut outcomes = Vec::new();
+        for (path, reply) in replies {
+            assert!(reply.status < 500, "{path}: {reply:?}");
+            outcomes.push((path, Needs::UserAndClient, reply.status < 300));
+        }
+        let introspected = api.post("token/introspect", &[("token", access)]).await?;
+        let impersonated = admin(realm, Method::POST, "/users/id-alice/impersonation", Value::Null).await?;
+        let registered = register(self.initial_access.text("token")?, "by-initial-access").await?;
+        outcomes.extend([
+            ("introspection", Needs::UserAndClient, introspected.body["active"] == true),
+            ("impersonation", Needs::User, impersonated.status == 200),
+            ("initial access token", Needs::RealmOnly, registered.status == 201),
+        ]);
+        Ok(outcomes)
+    }
+
+    async fn use_browsers(&mut self, shop: &Shop<'_>, alice: &Person) -> Result<Vec<Outcome>> {
+        let (url, browser) = (shop.authorize(&[])?, || Agent::new(shop.realm.keyraft()));
+        let has_code = |answer: Answer| parameter(&answer.url, "code").is_ok();
+        let account = self.account_browser.open(&format!("{}/account/devices", shop.realm.issuer())).await?;
+        let mut outcomes = vec![
+            ("account page", Needs::User, account.status == 200),
+            ("login", Needs::UserAndClient, browser().sign_in(&url, alice).await.is_ok()),
+            ("identity cookie", Needs::UserAndClient, has_code(self.sso_browser.open(&url).await?)),
+            (
+                "required action",
+                Needs::UserAndClient,
+                has_code(submit(&mut self.action.0, &self.action.1, &[]).await?),
+            ),
+            ("actions link", Needs::User, browser().open(&self.actions_link).await?.status == 200),
+        ];
+        if let Some(link) = &self.reset_link {
+            let page = browser().open(link).await?;
+            outcomes.push(("reset link", Needs::UserAndClient, page.status == 200));
+        }
+        Ok(outcomes)
+    }
+}
+
+/// The client that the user signs in to. Its tokens are meant for the client `api`.
+async fn shop<'a>(realm: &'a Realm<'a>) -> Result<Shop<'a>> {
+    let shop = service(realm, "shop", &["api"]).await?;
+    let device = json!({ "attributes": { "oauth2.device.authorization.grant.enabled": "true" } });
+    put(realm, &format!("/clients/{}", shop.uuid), device).await?;
+    Ok(shop)
+}
+
+#[tokio::test]
+async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
+    let (keyraft, alice) = (keyraft().await?, person("alice"));
+    if !keyraft.is_own() {
+        return Ok(());
+    }
+    let mut wrong = Vec::new();
+    for cause in [
+        Cause::Nothing,
+        Cause::UserDisabled,
+        Cause::OrganizationDisabled,
+        Cause::OrganizationsOff,
+        Cause::ProviderDisabled,
+        Cause::ProviderDeleted,
+        Cause::ClientDisabled,
+        Cause::RealmDisabled,
+    ] {
+        let mailbox = Mailbox::start().await?;
+        let mut user = json!({ "clientRoles": { "realm-management": ["realm-admin"] } });
+        if cause.is_federated() {
+            user["federationLink"] = json!(DIRECTORY);
+        }
+        let (name, mail) = (format!("{cause:?}").to_lowercase(), json!({ "smtpServer": mailbox.settings() }));
+        let realm = realm(&keyraft, &name, &[("alice", user)], mail).await?;
+        add_provider(&realm, DIRECTORY, "UNSYNCED").await?;
+        let (api, shop) = (service(&realm, "api", &[]).await?, shop(&realm).await?);
+        let mut held = Held::obtain(&shop, &alice, &mailbox, cause).await?;
+
+        cause.apply(&shop).await?;
+
+        let mut outcomes = held.use_tokens(&shop, &api, &alice).await?;
+        outcomes.extend(held.use_browsers(&shop, &alice).await?);
+        let unexpected = outcomes.into_iter().filter(|(_, needs, worked)| *worked == cause.closes(*needs));
+        wrong.extend(unexpected.map(|(path, _, worked)| format!("{cause:?}, {path}: worked = {worked}")));
+        if cause == Cause::RealmDisabled {
+            let (token, on) = (held.tokens.text("access_token")?, json!({ "enabled": true }));
+            assert_eq!(
+                call(&realm, token, Method::PUT, "", on.clone()).await?.status,
+                401,
+                "its own administrator"
+            );
+            realm.change(on).await?;
+            assert_eq!(shop.userinfo(token).await?.status, 200, "enabled again from master");
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+    Ok(())
+}
