@@ -15,6 +15,7 @@ mod apply;
 mod authority;
 mod back_channel;
 mod bad_rows;
+mod client_policies;
 mod code;
 mod commands;
 mod conditions;

@@ -87,7 +87,7 @@ async fn client_policies_want_pkce_and_no_passwords_of_whom_they_name() -> Resul
     let bare = Agent::new(&keyraft).open(&shop.authorize(&[])?).await?;
     let free = Agent::new(&keyraft).open(&kiosk.authorize(&[])?).await?;
 
-    assert_eq!(by_shop.refusal(), (400, "unauthorized_client"));
+    assert_eq!(by_shop.refusal(), (400, "invalid_grant"));
     assert_eq!(by_kiosk.status, 200, "{}", by_kiosk.body);
     assert_eq!(parameter(&bare.url, "error")?, "invalid_request");
     assert!(free.form()?.has("username"), "{}", free.body);

@@ -1,12 +1,17 @@
-//! `client-policies`, and what policies of client registration there are.
+//! `client-policies`, their checks of client operations, and the list of client registration policies.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, components};
+use keyraft_core::{
+    Error as CoreError,
+    client_policies::{self, Effects, Event, Source, Updater, Violation},
+    components,
+};
+use keyraft_model::Client;
 use serde_json::{Value, json};
 
 use crate::{
     components::property,
-    context::Context,
+    context::{Context, told},
     error::Error,
     json::{Fault, Object},
     reply::Reply,
@@ -15,6 +20,40 @@ use crate::{
 
 /// `providerType` of policies of client registration.
 const REGISTRATION: &str = "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy";
+
+impl From<Violation> for Error {
+    fn from(violation: Violation) -> Self {
+        Self::Described(StatusCode::BAD_REQUEST, violation.error, violation.description)
+    }
+}
+
+/// What conditions know about the caller of an operation that creates or updates a client.
+pub(crate) async fn updater(cx: &Context) -> Result<Updater, Error> {
+    let (source, server_url) = (Source::AdminApi(&cx.asker), cx.origin.realm_base(&cx.realm.realm));
+    Ok(cx.core.client_updater(&cx.realm, source, cx.origin.client_ip, server_url).await?)
+}
+
+/// Runs the policies on a representation that creates a client or updates `stored`, and lets them change it.
+pub(crate) async fn check_change(
+    cx: &Context,
+    stored: Option<&Client>,
+    given: &mut Object,
+) -> Result<(), Error> {
+    if cx.realm.client_policies().is_empty() {
+        return Ok(());
+    }
+    let updater = updater(cx).await?;
+    updater.check_proposal(&cx.realm, stored, given)?;
+    // The admin event records what was stored, including what executors configured.
+    told("ClientRepresentation", || Value::Object(given.clone()));
+    Ok(updater.check_result(&cx.realm, stored, given)?)
+}
+
+/// Runs the policies before a client is read or deleted.
+pub(crate) fn check_access(cx: &Context, event: Event<'_>, client: &Client) -> Result<(), Error> {
+    let context = client_policies::Context::new(&cx.realm, event, Some(client));
+    Ok(cx.realm.client_policies().run(&context, &mut Effects::default())?)
+}
 
 /// `GET client-policies/policies`.
 pub(crate) async fn policies(cx: Context) -> Result<Reply, Error> {

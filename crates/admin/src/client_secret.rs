@@ -4,6 +4,7 @@ use keyraft_core::realms::MASKED;
 use serde_json::json;
 
 use crate::{
+    client_policies,
     context::{Context, told},
     error::Error,
     reply::Reply,
@@ -29,6 +30,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn regenerate(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     told("*", || json!({"type": "secret", "value": MASKED}));
+    client_policies::updater(&cx).await?.check_new_secret(&cx.realm, &view.client)?;
     let secret = cx.core.renew_client_secret(&cx.realm, &view, &cx.authority).await?;
     Ok(Reply::Json(json!({"type": "secret", "value": secret})))
 }

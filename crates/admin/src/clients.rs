@@ -1,11 +1,12 @@
 //! `clients`.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, authority::Right, outbound::UrlSource};
+use keyraft_core::{Error as CoreError, authority::Right, client_policies::Event, outbound::UrlSource};
 use keyraft_model::{Client, ClientUuid, RealmId};
 use serde_json::{Value, json};
 
 use crate::{
+    client_policies,
     context::{Context, told},
     error::Error,
     reply::Reply,
@@ -52,7 +53,8 @@ async fn show(
 
 /// `POST clients`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let given = cx.object("ClientRepresentation")?;
+    let mut given = cx.object("ClientRepresentation")?;
+    client_policies::check_change(&cx, None, &mut given).await?;
     let client = cx
         .core
         .create_client(&cx.realm, &given, &cx.authority, UrlSource::Administrator)
@@ -64,6 +66,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 /// `GET clients/{client-uuid}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
+    client_policies::check_access(&cx, Event::View, &view.client)?;
     let management = cx.core.management_clients(&cx.realm).await?;
     Ok(Reply::Json(show(&cx, &view.client, management).await?.into()))
 }
@@ -71,7 +74,8 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `PUT clients/{client-uuid}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let given = cx.object("ClientRepresentation")?;
+    let mut given = cx.object("ClientRepresentation")?;
+    client_policies::check_change(&cx, Some(&view.client), &mut given).await?;
     cx.core.update_client(&cx.realm, &view, &given, &cx.authority).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
@@ -80,6 +84,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let client = &view.client;
+    client_policies::check_access(&cx, Event::Unregister, client)?;
     told("ClientRepresentation", || json!({"id": client.id.as_str(), "clientId": client.client_id}));
     cx.core.delete_client(&cx.realm, &view, &cx.authority).await.map_err(|error| match error {
         CoreError::Invalid { rule, .. } => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", rule),

@@ -5,6 +5,7 @@
 //! realm's policies for his kind. What he gets is a token for this one client, replaced whenever it changed something.
 
 mod caller;
+mod client_policies;
 mod described;
 mod policies;
 
@@ -32,6 +33,7 @@ use crate::{
     representation::{self, Reach},
 };
 use caller::{Caller, Step};
+use client_policies::check_access;
 use described::Moment;
 
 /// The largest description.
@@ -125,9 +127,9 @@ async fn install(oidc: &Oidc, asked: &Asked, method: &Method, id: Option<&str>) 
     };
     let client = oidc.core.client(&asked.realm, id).await?;
     let caller = Caller::find(oidc, asked).await?;
-    let client = client.filter(|_| !matches!(caller, Caller::Person(_)) || caller.may_view());
+    let client = client.filter(|_| !matches!(caller, Caller::Person(..)) || caller.may_view());
     let proven = match (&client, &caller) {
-        (_, Caller::Person(_)) if !caller.may_view() => return Err(caller::forbidden()),
+        (_, Caller::Person(..)) if !caller.may_view() => return Err(caller::forbidden()),
         (None, _) => return Err(caller::unauthorized(Step::View)),
         (Some(client), Caller::Own { .. }) if !client.client.enabled => {
             return Err(caller::unauthorized(Step::View));
@@ -144,6 +146,7 @@ async fn install(oidc: &Oidc, asked: &Asked, method: &Method, id: Option<&str>) 
     };
     match client.filter(|_| proven) {
         Some(client) => {
+            check_access(oidc, asked, Step::View, &client.client)?;
             let mut settings = installation::settings(&asked.realm, &asked.origin, &client, true);
             settings.shift_remove("verify-token-audience");
             Ok(Reply::Json(settings.into()))
@@ -211,11 +214,13 @@ impl Desk {
             return Err(refused("Client Identifier in use"));
         }
         let introduced = caller.introduced(Step::Create)?;
+        let (updater, _) = self.check_proposal(&caller, None, &mut given.client).await?;
         policies::check(oidc, &self.asked, introduced, &mut given.client, None).await?;
         if id.is_none() {
             given.client.insert("clientId".to_owned(), json!(keyraft_crypto::random::uuid()));
         }
         given.prepare(&[]);
+        self.check_result(&updater, None, &given.client)?;
         let initial = match &caller {
             Caller::Initial { id, .. } => {
                 if !oidc.core.take_initial_access(realm, id).await? {
@@ -249,6 +254,7 @@ impl Desk {
     async fn show(&self, id: &str, foreign: Option<&HeaderValue>) -> Result<Reply, Error> {
         let caller = self.caller(foreign).await?;
         let client = self.client_of(&caller, id, Step::View).await?;
+        check_access(&self.oidc, &self.asked, Step::View, &client.client)?;
         let token = match &caller {
             // The same token once more, as whoever asks has it.
             Caller::Own { presented, .. } => Some(presented.as_str()),
@@ -267,8 +273,11 @@ impl Desk {
             return Err(refused("Client Identifier modified"));
         }
         let (oidc, realm) = (&self.oidc, &self.asked.realm);
+        let (updater, effects) =
+            self.check_proposal(&caller, Some(&client.client), &mut given.client).await?;
         policies::check(oidc, &self.asked, introduced, &mut given.client, Some(&client.client)).await?;
         given.prepare(&client.client.protocol_mappers);
+        self.check_result(&updater, Some(&client.client), &given.client)?;
         let by = caller.authority();
         oidc.core.update_client(realm, &client, &given.client, &by).await.map_err(invalid)?;
         if self.words == Words::OpenIdConnect {
@@ -276,6 +285,9 @@ impl Desk {
         }
         self.told("CLIENT_UPDATE", &client.client);
         let (client, token) = match caller {
+            Caller::Own { presented, .. } if effects.keep_registration_token => {
+                (self.again(&client.client).await?, Some(presented))
+            }
             Caller::Own { .. } => {
                 let (client, token) = self.with_new_token(&client.client, introduced).await?;
                 (client, Some(token))
@@ -303,6 +315,7 @@ impl Desk {
     async fn delete(&self, id: &str, foreign: Option<&HeaderValue>) -> Result<Reply, Error> {
         let caller = self.caller(foreign).await?;
         let client = self.client_of(&caller, id, Step::Delete).await?;
+        check_access(&self.oidc, &self.asked, Step::Delete, &client.client)?;
         self.oidc
             .core
             .delete_client(&self.asked.realm, &client, &caller.authority())

@@ -75,6 +75,19 @@ pub(crate) fn check(client: &Client) -> Result<(), Error> {
     rules::check(client, Vec::new())
 }
 
+/// The client that creating or updating with this representation would store.
+///
+/// # Errors
+/// [`Error::Invalid`] for a representation that creating or updating rejects too.
+pub(crate) fn preview(realm: &RealmView, stored: Option<&Client>, given: &Rest) -> Result<Client, Error> {
+    // The time only dates a generated secret.
+    let now = UnixMs::from_secs(0);
+    match stored {
+        Some(stored) => changed_client(realm, stored, given, now),
+        None => new_client(realm, given, now),
+    }
+}
+
 impl Core {
     /// Creates a client from Keycloak's `ClientRepresentation`, with its service account if it has one.
     ///

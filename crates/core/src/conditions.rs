@@ -44,7 +44,7 @@ impl Core {
 
     /// `client.role` or the name of a realm's role. Both parts may hold dots: the longest that is a client counts,
     /// and then its roles alone.
-    async fn role_named(&self, realm: &RealmView, name: &str) -> Result<Option<RoleId>, Error> {
+    pub(crate) async fn role_named(&self, realm: &RealmView, name: &str) -> Result<Option<RoleId>, Error> {
         for (dot, _) in name.rmatch_indices('.').take(MAX_CLIENTS) {
             if let Some(client) = self.client(realm, &name[..dot]).await? {
                 let role = realm.roles.find_by_name(Some(&client.client.id), &name[dot + 1..]);

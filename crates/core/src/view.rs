@@ -12,8 +12,9 @@ pub use keyraft_store::UserRecord;
 use tokio::sync::OnceCell;
 
 use crate::{
-    authority::Management, group_index::Groups, keys::KeyRing, organization_index::Organizations,
-    organizations::are_asked_by, role_index::Roles, user_profile::UserProfile,
+    authority::Management, client_policies::ClientPolicies, group_index::Groups, keys::KeyRing,
+    organization_index::Organizations, organizations::are_asked_by, role_index::Roles,
+    user_profile::UserProfile,
 };
 
 /// A realm with everything that is its own, but for clients and users.
@@ -51,6 +52,8 @@ pub struct RealmView {
     pub keys: KeyRing,
     /// Its user profile, once somebody asked for it; see [`RealmView::profile`].
     pub profile: OnceLock<UserProfile>,
+    /// Its client policies, compiled on first use; see [`RealmView::client_policies`].
+    pub client_policies: OnceLock<ClientPolicies>,
     /// What authority is made of there, once an administrator asked for something.
     pub management: OnceCell<Management>,
 }
@@ -78,6 +81,7 @@ impl RealmView {
             organizations: Organizations::new(parts.organizations),
             organization_scopes,
             profile: OnceLock::new(),
+            client_policies: OnceLock::new(),
             management: OnceCell::new(),
         }
     }
@@ -96,6 +100,11 @@ impl RealmView {
                     .any(|action| action.enabled && action.alias == "UPDATE_EMAIL");
             profile
         })
+    }
+
+    /// Its enabled client policies.
+    pub fn client_policies(&self) -> &ClientPolicies {
+        self.client_policies.get_or_init(|| ClientPolicies::of(&self.realm))
     }
 
     /// The tree that a group stands in: the realm's own, or that of an organization.

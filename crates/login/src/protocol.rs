@@ -136,6 +136,10 @@ pub trait Protocol: Send + Sync {
         sid: &str,
     ) -> Result<Grant, Refused>;
 
+    /// The alias of the browser flow that a client policy selected for this request. It takes precedence over the
+    /// client's override and the realm's binding.
+    fn browser_flow(&self, request: &LoginRequest) -> Option<String>;
+
     /// The request of a browser that came to this client by a mailed link, or for a forgotten password, and that the
     /// client did not send: its outcome goes to `page`, else to the person's own account pages.
     fn unasked(&self, browser: &Browser, page: Option<&str>) -> LoginRequest;

@@ -128,6 +128,25 @@ pub(crate) fn wanted(
     Ok(Wanted { level: asked.max(least), is_essential, names })
 }
 
+/// The `acr` values that client policies see: `names` and `acr_values` without those below the client's minimum, or
+/// the minimum itself if none is left.
+pub(crate) fn requested(
+    realm: &Realm,
+    client: &Client,
+    request: &AuthorizationRequest,
+    names: &[String],
+) -> Vec<String> {
+    let (known, least) = (Names::of(realm, client), minimum(realm, client));
+    let words = request.acr_values.as_deref().unwrap_or_default().split_whitespace();
+    let all = names.iter().map(String::as_str).chain(words);
+    let mut requested: Vec<String> =
+        all.filter(|name| known.level(name) >= least).map(str::to_owned).collect();
+    if requested.is_empty() && least.is_some() {
+        requested.extend(client.attribute("minimum.acr.value").map(str::to_owned));
+    }
+    requested
+}
+
 /// The level of the client's `minimum.acr.value`.
 pub(crate) fn minimum(realm: &Realm, client: &Client) -> Option<i64> {
     client.attribute("minimum.acr.value").and_then(|name| Names::of(realm, client).level(name))

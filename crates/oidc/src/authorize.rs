@@ -6,6 +6,7 @@
 
 pub mod continuation;
 pub mod gates;
+mod policies;
 mod protocol;
 pub(crate) mod request_object;
 pub mod respond;
@@ -24,9 +25,10 @@ use keyraft_login::Door;
 use keyraft_login::protocol::{Browser, LoginRequest};
 use keyraft_model::{Client, Realm};
 use keyraft_web::{CookieJar, Fields, Form, Locales, Query};
-use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params, redirect_uri};
+use keyraft_wire::oauth::{AuthorizationRequest, Params, redirect_uri};
 
 use crate::asked::Asked;
+use crate::client_policies::PolicyCheck;
 use crate::pages;
 use crate::par;
 use crate::protection;
@@ -99,8 +101,8 @@ pub(crate) async fn post_reset(
 
 async fn begin(oidc: &Oidc, door: Door, asked: Asked, query: Fields, params: Params) -> Response {
     let (pushed, prepared) = match par::named(oidc, &asked, &params).await {
-        Ok(Some(pushed)) => (true, prepare(oidc, &asked, &pushed, true, door).await),
-        Ok(None) => (false, prepare(oidc, &asked, &params, false, door).await),
+        Ok(Some(pushed)) => (true, prepare(oidc, &asked, &params, Some(&pushed), door).await),
+        Ok(None) => (false, prepare(oidc, &asked, &params, None, door).await),
         Err(error) => (true, Err(error)),
     };
     match prepared {
@@ -114,9 +116,10 @@ async fn begin(oidc: &Oidc, door: Door, asked: Asked, query: Fields, params: Par
         Err(error) => {
             told::refused(oidc, &asked, &params, door, &error);
             let client = match &error {
-                AuthorizeError::RedirectUri | AuthorizeError::Told(..) | AuthorizeError::Unprotected(..) => {
-                    named(oidc, &asked, &params).await
-                }
+                AuthorizeError::RedirectUri
+                | AuthorizeError::Told(..)
+                | AuthorizeError::Unprotected(..)
+                | AuthorizeError::Policy(Some(_), _) => named(oidc, &asked, &params).await,
                 // Of the others nothing depends on it, and whatever failed behind us may do so again.
                 _ => None,
             };
@@ -166,15 +169,18 @@ fn check_door(realm: &Realm, door: Door) -> Result<(), AuthorizeError> {
 async fn prepare(
     oidc: &Oidc,
     asked: &Asked,
-    params: &Params,
-    is_pushed: bool,
+    received: &Params,
+    pushed: Option<&Params>,
     door: Door,
 ) -> Result<(Arc<ClientView>, LoginRequest, Door), AuthorizeError> {
+    let (params, is_pushed) = (pushed.unwrap_or(received), pushed.is_some());
     check_door(&asked.realm.realm, door)?;
     let client_id = AuthorizationRequest::client_id(params).map_err(AuthorizeError::Unreadable)?;
     gates::check_realm(asked)?;
     let client = oidc.core.client(&asked.realm, client_id).await?.filter(|_| !client_id.is_empty());
     let client = client.ok_or(AuthorizeError::ClientUnknown)?;
+    let mut check = PolicyCheck::new(asked, &client.client, received);
+    policies::before_validation(&mut check, pushed)?;
     gates::check_client(&client.client)?;
     let unpacked = if is_pushed {
         // It was taken out of its object then.
@@ -188,27 +194,35 @@ async fn prepare(
     let request = AuthorizationRequest::read(params).map_err(AuthorizeError::Unreadable)?;
     let request = AuthorizationRequest { pushed: is_pushed, contradicts, ..request };
     let passed = gates::pass(asked, &client, &request)?;
-    let is_signed = passed.back.mode.is_signed();
-    let demands = protection::check(&asked.realm, &client, request.scope.as_deref()).and_then(|demands| {
-        let encrypted = Protected::AuthorizationResponse;
-        if is_signed { protection::check_setting(&client, encrypted).map(|()| demands) } else { Ok(demands) }
-    });
-    match demands {
-        Err(missing) => {
-            return Err(AuthorizeError::Unprotected(passed.back, Some(missing.to_string().into())));
-        }
-        Ok(demands) if demands.no_implicit && passed.kind.is_front_channel() => {
-            let text = "Implicit/Hybrid flow is prohibited.";
-            return Err(AuthorizeError::Told(passed.back, ErrorCode::InvalidRequest, Some(text.into())));
-        }
-        Ok(_) => {}
+    let wanted = acr::wanted(&asked.realm.realm, &client.client, &request);
+    if check.is_needed() {
+        let names = wanted.as_ref().map(|wanted| wanted.names.as_slice()).unwrap_or_default();
+        let object = unpacked.as_ref().map(|unpacked| &unpacked.object);
+        let validated = policies::Validated {
+            params,
+            object: object.or_else(|| pushed.filter(|pushed| par::is_from_object(pushed))),
+            passed: &passed,
+            acr_values: &acr::requested(&asked.realm.realm, &client.client, &request, names),
+            now: asked.origin.at.secs(),
+        };
+        policies::after_validation(&mut check, &validated)?;
     }
-    let wanted = acr::wanted(&asked.realm.realm, &client.client, &request)?;
+    let mut protected = protection::check(&client, request.scope.as_deref());
+    if passed.back.mode.is_signed() {
+        protected =
+            protected.and_then(|()| protection::check_setting(&client, Protected::AuthorizationResponse));
+    }
+    if let Err(missing) = protected {
+        return Err(AuthorizeError::Unprotected(passed.back, Some(missing.to_string().into())));
+    }
+    let wanted = wanted?;
     let door = if request.prompt.create { Door::Registration } else { door };
     check_door(&asked.realm.realm, door)?;
     let scopes = GrantedScopes::of(&asked.realm, &client, request.scope.as_deref());
     let subject = subject(oidc, asked, request.id_token_hint.as_deref()).await?;
-    let continuation = Continuation::new(&request, &passed, &scopes).called(wanted.names);
+    let continuation = Continuation::new(&request, &passed, &scopes)
+        .called(wanted.names)
+        .with_flow(check.effects.browser_flow);
     let login = LoginRequest {
         client_id: client_id.to_owned(),
         silent: request.prompt.none,
@@ -264,11 +278,12 @@ pub(crate) async fn refuse(
             let home = lost.and_then(|client| home(&client.client, asked));
             return pages::error_with_way_back(asked, query, sentence, home.as_deref());
         }
+        gates::Face::Description(text) => return pages::description(asked, query, text),
         gates::Face::Failure(error) => return pages::failure(asked, query, error),
         gates::Face::Redirect(back, code, description) => (back, code, description),
     };
     let answer = Answer::error(&asked.issuer, &back.redirect_uri, back.mode, back.state.as_deref(), code)
-        .described(description.as_deref());
+        .described(description);
     let sealed = match client {
         Some(client) => signed::seal(&oidc.core, &asked.realm, &asked.issuer, &client.client, answer).await,
         None => Ok(answer),

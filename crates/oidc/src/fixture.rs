@@ -160,6 +160,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
         organization_scopes: Vec::new(),
         keys: KeyRing::default(),
         profile: std::sync::OnceLock::new(),
+        client_policies: std::sync::OnceLock::new(),
         management: tokio::sync::OnceCell::new(),
     })
 }

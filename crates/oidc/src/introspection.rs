@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use keyraft_cluster::View;
 use keyraft_cluster::session::Notes;
+use keyraft_core::client_policies::{self, Violation};
 use keyraft_core::{ClientView, eligibility};
 use keyraft_model::Event;
 use keyraft_web::Form;
@@ -19,6 +20,7 @@ use keyraft_wire::oidc::claims::{Claim, Claims};
 use crate::Oidc;
 use crate::asked::Asked;
 use crate::client_auth::{self, ClientAuthError};
+use crate::client_policies::PolicyCheck;
 use crate::live::{self, Dead, Live};
 use crate::mappers::{self, Target};
 use crate::notes;
@@ -44,6 +46,8 @@ enum IntrospectionError {
     NoToken,
     #[error("Unsupported token type.")]
     TokenType,
+    #[error(transparent)]
+    Policy(#[from] Violation),
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
 }
@@ -71,7 +75,7 @@ impl IntrospectionError {
             Self::PublicClient => {
                 Refusal::new(StatusCode::FORBIDDEN, ErrorCode::InvalidRequest, "Client not allowed.")
             }
-            Self::Duplicated | Self::NoToken | Self::TokenType => {
+            Self::Duplicated | Self::NoToken | Self::TokenType | Self::Policy(_) => {
                 Refusal::bad_request(ErrorCode::InvalidRequest, self.to_string())
             }
             Self::Failure(error) => Refusal::failure(error),
@@ -100,6 +104,16 @@ pub(crate) async fn introspect(State(oidc): State<Oidc>, asked: Asked, Form(form
 /// Leaves the event, where somebody reads such events: there are more of them than of all others.
 fn tell(oidc: &Oidc, asked: &Asked, params: &Params, answer: &Result<Option<Vec<u8>>, IntrospectionError>) {
     let error = match answer {
+        Err(IntrospectionError::Policy(violation)) => {
+            let client_id = client_auth::named(asked, params);
+            return crate::client_policies::emit(
+                oidc,
+                asked,
+                "INTROSPECT_TOKEN_ERROR",
+                client_id.as_deref(),
+                violation,
+            );
+        }
         Ok(Some(_)) => None,
         Ok(None) => Some("invalid_token".to_owned()),
         Err(IntrospectionError::Client(error)) => Some(error.word()),
@@ -136,6 +150,7 @@ async fn answer(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Option<Ve
         Some("requesting_party_token") => &[],
         Some(_) => return Err(IntrospectionError::TokenType),
     };
+    PolicyCheck::new(asked, &client.client, params).run(client_policies::Event::Introspection, None)?;
     let is_hinted = kinds.len() == 1;
     let view = oidc.core.sessions.view().await?;
     let mut found = kinds.iter().filter_map(|kind| {

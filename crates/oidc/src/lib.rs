@@ -14,6 +14,7 @@ pub mod bearer;
 pub mod client_auth;
 mod client_home;
 mod client_keys;
+mod client_policies;
 mod code;
 mod cors;
 pub(crate) mod device;

@@ -66,6 +66,24 @@ pub(crate) fn error_with_way_back(
     page.respond(&asked.headers, sentence.status)
 }
 
+/// A 400 page with an error description that has no message key.
+pub(crate) fn description(asked: &Asked, query: &Fields, text: &str) -> Response {
+    let t = texts(asked, query);
+    let frame = Frame::new(&t, asked.realm.realm.title(), &asked.origin.root);
+    log_refusal(StatusCode::BAD_REQUEST, text, "");
+    let page = ErrorPage {
+        t: &t,
+        frame: &frame,
+        sentence: text,
+        advice: None,
+        id: asked.id.unwrap_or_else(RequestId::current),
+        at: asked.origin.at,
+        back: None,
+        restart: None,
+    };
+    page.respond(&asked.headers, StatusCode::BAD_REQUEST)
+}
+
 /// The page for what cannot be answered now; the reason goes to the log.
 pub(crate) fn failure(asked: &Asked, query: &Fields, error_: &keyraft_core::Error) -> Response {
     let refusal = crate::refusal::Refusal::failure(error_);

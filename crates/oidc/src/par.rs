@@ -10,6 +10,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_core::ClientView;
+use keyraft_core::client_policies::{Event, Parameters, Violation};
 use keyraft_crypto::{encoding, random};
 use keyraft_model::DurationMs;
 use keyraft_web::Form;
@@ -21,6 +22,7 @@ use crate::asked::Asked;
 use crate::authorize::gates::{self, AuthorizeError};
 use crate::authorize::request_object::{self, RequestObjectError};
 use crate::client_auth::{self, ClientAuthError};
+use crate::client_policies::{self, PolicyCheck};
 use crate::cors::Cors;
 use crate::dpop::{self, ProofError};
 use crate::refusal::{Refusal, json};
@@ -31,6 +33,8 @@ const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
 const PROOFS: [&str; 3] = ["client_secret", "client_assertion", "client_assertion_type"];
 /// The realm's attribute that says how many seconds a name is good for, and what it is without one.
 const LIFESPAN: (&str, i64) = ("parRequestUriLifespan", 60);
+/// Marks a stored request that came as a request object. A plain request cannot have this parameter.
+const OBJECT_MARKER: &str = "request";
 /// A request of more bytes is refused.
 const MAX_REQUEST: usize = 32 << 10;
 
@@ -55,6 +59,8 @@ enum PushError {
     OtherKey,
     #[error(transparent)]
     Request(#[from] AuthorizeError),
+    #[error(transparent)]
+    Policy(Violation),
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
 }
@@ -69,6 +75,7 @@ impl PushError {
             | Self::Request(AuthorizeError::Failure(error))
             | Self::Proof(ProofError::Failure(error))
             | Self::Failure(error) => Refusal::failure(error),
+            Self::Policy(violation) => client_policies::refusal(violation),
             Self::Client(_) => {
                 Refusal::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidRequest, self.to_string())
             }
@@ -152,6 +159,9 @@ async fn keep(oidc: &Oidc, asked: &Asked, client: &ClientView, params: &Params) 
     let unpacked = request_object::unpack_pushed(oidc, asked, &client.client, params).await;
     let unpacked = unpacked.map_err(AuthorizeError::RequestObject)?;
     let mut wishes = wishes(unpacked.as_ref().unwrap_or(params), client);
+    if unpacked.as_ref().is_some_and(|claims| !is_from_object(claims)) {
+        wishes.push((OBJECT_MARKER.to_owned(), String::new()));
+    }
     if let Some(key) = dpop::proof(oidc, asked, &Method::POST, "ext/par/request", None).await? {
         bind(&mut wishes, key)?;
     }
@@ -160,7 +170,9 @@ async fn keep(oidc: &Oidc, asked: &Asked, client: &ClientView, params: &Params) 
     if value.len() > MAX_REQUEST {
         return Err(PushError::TooLong);
     }
-    let request = AuthorizationRequest::read(&Params::new(wishes)).map_err(AuthorizeError::Unreadable)?;
+    let wishes = Params::new(wishes);
+    let request = AuthorizationRequest::read(&wishes).map_err(AuthorizeError::Unreadable)?;
+    check_policies(oidc, asked, client, params, &wishes)?;
     gates::check_client(&client.client)?;
     gates::pass(asked, client, &AuthorizationRequest { pushed: true, ..request })?;
 
@@ -171,6 +183,33 @@ async fn keep(oidc: &Oidc, asked: &Asked, client: &ClientView, params: &Params) 
     let handle = handle(&name).ok_or_else(|| keyraft_core::Error::Internal(format!("{name} is no UUID")))?;
     oidc.core.sessions.push_request(realm, &client.client.id, handle, value, until).await?;
     Ok(Pushed { request_uri: format!("{PREFIX}{name}"), expires_in: lifespan })
+}
+
+/// Runs client policies; `request` holds the parameters in effect.
+fn check_policies(
+    oidc: &Oidc,
+    asked: &Asked,
+    client: &ClientView,
+    params: &Params,
+    request: &Params,
+) -> Result<(), PushError> {
+    let mut check = PolicyCheck::new(asked, &client.client, params);
+    if !check.is_needed() {
+        return Ok(());
+    }
+    let effective = client_policies::effective(request);
+    check.run(Event::PushedAuthorization(Parameters(&effective)), request.standard("scope")).map_err(
+        |violation| {
+            let kind = "PUSHED_AUTHORIZATION_REQUEST_ERROR";
+            client_policies::emit(oidc, asked, kind, Some(&client.client.client_id), &violation);
+            PushError::Policy(violation)
+        },
+    )
+}
+
+/// Whether a pushed request came as a request object, so that its parameters are the object's claims.
+pub(crate) fn is_from_object(pushed: &Params) -> bool {
+    pushed.get(OBJECT_MARKER).is_some()
 }
 
 /// A proof binds the code to its key, so that whoever steals the code cannot redeem it (RFC 9449 section 10.1).

@@ -1,8 +1,7 @@
 //! Clients whose tokens were to be protected in a way that is not built: they get none, and are told why.
 
-use keyraft_core::client_policies::Demands;
+use keyraft_core::ClientView;
 use keyraft_core::protection::{self, Protected};
-use keyraft_core::{ClientView, RealmView};
 use keyraft_wire::oauth::scope;
 
 /// What is missing. The texts are those that clients hear.
@@ -11,37 +10,18 @@ pub(crate) enum Unprotected {
     /// A setting of the client.
     #[error("The client's setting {1} is not part of this release, so it gets no {0}")]
     Setting(Protected, &'static str),
-    /// A client policy of the realm, and the executor that it names.
-    #[error(
-        "The client policy '{0}' requires {1}, which is not part of this release, so the client gets no tokens"
-    )]
-    Policy(String, String),
-}
-
-/// What the realm's client policies demand of a client.
-pub(crate) fn demands(realm: &RealmView, client: &ClientView) -> Demands {
-    let has_role = |name: &str| realm.roles.find_by_name(Some(&client.client.id), name).is_some();
-    Demands::of(&realm.realm, &client.client, &has_role)
 }
 
 /// Refuses a client whose access tokens would be weaker than was configured, or its ID tokens where it asks for one.
 ///
 /// # Errors
 /// [`Unprotected`], with the first thing that is missing.
-pub(crate) fn check(
-    realm: &RealmView,
-    client: &ClientView,
-    scope: Option<&str>,
-) -> Result<Demands, Unprotected> {
+pub(crate) fn check(client: &ClientView, scope: Option<&str>) -> Result<(), Unprotected> {
     check_setting(client, Protected::AccessToken)?;
     if scope::is_openid(scope) {
         check_setting(client, Protected::IdToken)?;
     }
-    let mut demands = demands(realm, client);
-    match demands.unbuilt.take() {
-        Some((policy, executor)) => Err(Unprotected::Policy(policy, executor)),
-        None => Ok(demands),
-    }
+    Ok(())
 }
 
 /// Refuses what a setting of the client would have protected.

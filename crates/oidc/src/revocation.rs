@@ -8,10 +8,11 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use http::StatusCode;
+use http::{Method, StatusCode};
 use keyraft_cluster::command::{RevokeGrant, RevokedToken};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::ClientView;
+use keyraft_core::client_policies::{Event, Violation};
 use keyraft_model::{Client, DurationMs, UnixMs};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
@@ -19,7 +20,9 @@ use keyraft_wire::oauth::{ErrorCode, Params};
 use crate::Oidc;
 use crate::asked::Asked;
 use crate::client_auth::{self, ClientAuthError};
+use crate::client_policies::{self, PolicyCheck};
 use crate::cors::{Cors, ForeignOrigin};
+use crate::dpop::{self, ProofError};
 use crate::refusal::Refusal;
 use crate::tokens::verify::{Kind, Token};
 use crate::told::{Refused, client_auth_method, details, event};
@@ -47,6 +50,8 @@ enum RevocationError {
     TokenType,
     #[error("Unmatching clients")]
     OtherClient,
+    #[error(transparent)]
+    Policy(#[from] Violation),
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
 }
@@ -65,6 +70,7 @@ impl RevocationError {
             // What cannot be used needs no revoking (RFC 7009 section 2.2): 200, with Keycloak's body.
             Self::Invalid | Self::NoSession => Refusal::new(StatusCode::OK, ErrorCode::InvalidToken, text),
             Self::TokenType => Refusal::bad_request(ErrorCode::UnsupportedTokenType, text),
+            Self::Policy(violation) => client_policies::refusal(violation),
             Self::Failure(error) => Refusal::failure(error),
         }
     }
@@ -77,6 +83,10 @@ impl RevocationError {
             Self::Invalid => ("invalid_token".to_owned(), false),
             Self::NoSession => ("user_session_not_found".to_owned(), false),
             Self::TokenType => ("invalid_token_type".to_owned(), true),
+            Self::Policy(violation) => {
+                let client_id = client.map(|client| client.client_id.as_str());
+                return client_policies::emit(oidc, asked, "REVOKE_GRANT_ERROR", client_id, violation);
+            }
             Self::Plain | Self::RealmDisabled | Self::BearerOnly | Self::Failure(_) => return,
         };
         let reason = has_reason.then(|| self.to_string());
@@ -160,6 +170,7 @@ async fn take(
     if params.has_duplicates() {
         return Err(RevocationError::Duplicated);
     }
+    let required_key = check_policies(oidc, asked, &client.client, params).await?;
     let presented = params.get("token").ok_or(RevocationError::NoToken)?;
     let view = oidc.core.sessions.view().await?;
     let verify = |kind| oidc.signatures.verify(kind, &asked.realm, &asked.issuer, presented, view.now()).ok();
@@ -170,6 +181,9 @@ async fn take(
         Some(token) => (token, true),
         None => (verify(Kind::Refresh).ok_or(RevocationError::Invalid)?, false),
     };
+    if required_key.is_some_and(|key| token.key() != Some(&key)) {
+        return Err(Violation::new("invalid_token", ProofError::OtherKey.to_string()).into());
+    }
     if token.text("azp") != Some(&client.client.client_id) {
         return Err(RevocationError::OtherClient);
     }
@@ -203,6 +217,26 @@ async fn take(
         }
     }
     Ok(Revoked { token, is_access, session })
+}
+
+/// Runs client policies. If they require a `DPoP` proof, returns the thumbprint that the token must be bound to.
+async fn check_policies(
+    oidc: &Oidc,
+    asked: &Asked,
+    client: &Client,
+    params: &Params,
+) -> Result<Option<String>, RevocationError> {
+    let mut check = PolicyCheck::new(asked, client, params);
+    check.run(Event::Revocation, None)?;
+    if !check.effects.revocation_needs_dpop {
+        return Ok(None);
+    }
+    let proof = dpop::proof(oidc, asked, &Method::POST, "revoke", None).await;
+    match proof.and_then(|key| key.ok_or(ProofError::Missing)) {
+        Ok(key) => Ok(Some(key)),
+        Err(ProofError::Failure(error)) => Err(error.into()),
+        Err(error) => Err(Violation::new("invalid_dpop_proof", error.to_string()).into()),
+    }
 }
 
 /// How long a token's id is remembered: a second more than it has left, for both ends are rounded.

@@ -4,12 +4,14 @@
 //! A grant implements redeeming and nothing else.
 
 mod event;
+mod policies;
 
 use std::sync::OnceLock;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
+use keyraft_core::client_policies::Violation;
 use keyraft_core::protection::Protected;
 use keyraft_web::Form;
 use keyraft_wire::oauth::token_request::{self, GrantType, Unreadable};
@@ -18,6 +20,7 @@ use keyraft_wire::oauth::{ErrorCode, Params, scope};
 use crate::Oidc;
 use crate::asked::Asked;
 use crate::client_auth::{self, ClientAuthError};
+use crate::client_policies::PolicyCheck;
 use crate::cors::{Cors, ForeignOrigin};
 use crate::dpop::{self, ProofError};
 use crate::grants::token_exchange::ExchangeError;
@@ -50,9 +53,9 @@ pub(crate) enum TokenError {
     /// The proof beside the request is none, or one is due.
     #[error(transparent)]
     Proof(#[from] ProofError),
-    /// A client policy wants nobody's password here.
-    #[error("Client policies of the realm reject the password grant for this client")]
-    PasswordRejected,
+    /// A client policy refuses the request, and the response has this error code.
+    #[error("{1}")]
+    Policy(ErrorCode, Violation),
     /// The grant was not redeemed.
     #[error(transparent)]
     Grant(#[from] GrantError),
@@ -80,7 +83,7 @@ impl TokenError {
             Self::Unprotected(_) | Self::Proof(_) => {
                 Refusal::bad_request(ErrorCode::InvalidRequest, self.to_string())
             }
-            Self::PasswordRejected => Refusal::bad_request(ErrorCode::UnauthorizedClient, self.to_string()),
+            Self::Policy(code, _) => Refusal::bad_request(*code, self.to_string()),
             Self::Grant(error) => error.refusal(),
         }
     }
@@ -146,11 +149,11 @@ async fn redeem(grant: GrantType, redemption: grants::Redemption<'_>) -> Result<
         return Err(TokenError::BearerOnly);
     }
     let wanted = redemption.params.standard("scope");
-    if protection::check(&asked.realm, client, wanted)?.no_passwords && grant == GrantType::Password {
-        return Err(TokenError::PasswordRejected);
-    }
+    protection::check(client, wanted)?;
     token_request::is_unambiguous(redemption.params, grant)?;
     let key = dpop::proof(oidc, asked, &Method::POST, "token", None).await?;
+    let mut check = PolicyCheck::new(asked, &client.client, redemption.params);
+    policies::before_grant(&mut check, grant, &client.client, wanted)?;
     if key.is_none() && client.client.is_attribute("dpop.bound.access.tokens") {
         return Err(ProofError::Missing.into());
     }
@@ -167,10 +170,11 @@ async fn redeem(grant: GrantType, redemption: grants::Redemption<'_>) -> Result<
     };
     authorization.key = key;
     about.get_or_init(|| authorization.user.user.id.clone());
+    policies::after_grant(&mut check, grant, &authorization.scope)?;
     if scope::is_openid(Some(&authorization.scope)) {
         protection::check_setting(client, Protected::IdToken)?;
     }
-    match issue::issue(oidc, asked, client, authorization).await {
+    match issue::issue(oidc, asked, client, authorization, &check.effects).await {
         Ok(tokens) => Ok(tokens),
         Err(IssueError::Audience(missing)) => {
             Err(TokenError::Grant(GrantError::Exchange(ExchangeError::Audience(missing))))

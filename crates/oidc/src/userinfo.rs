@@ -9,15 +9,17 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_cluster::session::Notes;
 use keyraft_core::ClientView;
+use keyraft_core::client_policies::{self, Violation};
 use keyraft_core::protection::Protected;
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::Event;
 use keyraft_web::Form;
-use keyraft_wire::oauth::{ErrorCode, scope};
+use keyraft_wire::oauth::{ErrorCode, Params, scope};
 use keyraft_wire::oidc::claims::{Claim, Object};
 
 use crate::Oidc;
 use crate::asked::Asked;
+use crate::client_policies::PolicyCheck;
 use crate::cors::{Cors, ForeignOrigin};
 use crate::dpop::{self, ProofError};
 use crate::live::{self, Dead, Live};
@@ -52,6 +54,8 @@ enum UserinfoError {
     NotInOrganization,
     #[error("Invalid origin")]
     Origin(#[from] ForeignOrigin),
+    #[error(transparent)]
+    Policy(#[from] Violation),
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
 }
@@ -83,6 +87,7 @@ impl UserinfoError {
                 | Dead::UserDisabled
                 | Dead::NoSession,
             ) => (StatusCode::UNAUTHORIZED, Some(invalid())),
+            Self::Policy(violation) => (StatusCode::BAD_REQUEST, Some((violation.error, self.to_string()))),
             Self::NotOpenId => (StatusCode::FORBIDDEN, Some(("insufficient_scope", self.to_string()))),
             Self::Ambiguous => {
                 let body = r#"{"error":"HTTP 401 Unauthorized"}"#;
@@ -150,10 +155,14 @@ async fn respond(oidc: &Oidc, asked: &Asked, method: &Method, in_form: InForm<'_
             let event = || {
                 let word = match &error {
                     UserinfoError::Dead(Dead::NoSession) => "user_session_not_found",
+                    UserinfoError::Policy(violation) => violation.error,
                     _ => "invalid_token",
                 };
                 let reason = error.to_string();
-                let details = details([BY_TOKEN, ("reason", reason.as_str())]);
+                let mut details = details([BY_TOKEN, ("reason", reason.as_str())]);
+                if let UserinfoError::Policy(violation) = &error {
+                    details.extend(violation.details());
+                }
                 Event { error: Some(word.to_owned()), details, ..event(asked, "", None) }
             };
             oidc.core.events.passed(&asked.realm.realm, "USER_INFO_REQUEST_ERROR", event);
@@ -201,6 +210,10 @@ async fn answer(
     {
         return Err(UserinfoError::Lightweight);
     }
+    // The token's `scope` leaves out hidden scopes, which conditions may name.
+    let held = live.session.as_ref().and_then(|session| session.clients.get(&live.client.client.id));
+    PolicyCheck::new(asked, &live.client.client, &Params::default())
+        .run(client_policies::Event::Userinfo, Some(held.map_or(granted, |held| &held.scope)))?;
     // An answer that was to be encrypted is not given in clear to a token from before that setting.
     protection::check_setting(&live.client, Protected::Userinfo).map_err(UserinfoError::Unprotected)?;
     let scopes = GrantedScopes::of(&asked.realm, &live.client, Some(granted));

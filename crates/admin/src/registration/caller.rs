@@ -32,7 +32,7 @@ pub(super) enum Caller {
     /// A client, by its own registration access token.
     Own { id: String, introduced: Introduced, presented: String },
     /// A person with an access token of this realm.
-    Person(Box<Authority>),
+    Person(Box<Authority>, Asker),
 }
 
 impl Caller {
@@ -77,7 +77,7 @@ impl Caller {
                     client: found.client,
                     scopes: found.scopes,
                 };
-                Ok(Self::Person(Box::new(oidc.core.authority(&asker, &asked.realm).await?)))
+                Ok(Self::Person(Box::new(oidc.core.authority(&asker, &asked.realm).await?), asker))
             }
         }
     }
@@ -85,14 +85,14 @@ impl Caller {
     /// What he may do besides.
     pub(super) fn authority(&self) -> Authority {
         match self {
-            Self::Person(authority) => (**authority).clone(),
+            Self::Person(authority, _) => (**authority).clone(),
             _ => Authority::default(),
         }
     }
 
     /// Whether he may read clients that are not his.
     pub(super) fn may_view(&self) -> bool {
-        matches!(self, Self::Person(authority) if authority.has(Right::ViewClients))
+        matches!(self, Self::Person(authority, _) if authority.has(Right::ViewClients))
     }
 
     /// Which policies hold for him.
@@ -101,7 +101,7 @@ impl Caller {
     /// 403 for a person who may not do that.
     pub(super) fn introduced(&self, step: Step) -> Result<Introduced, Error> {
         match self {
-            Self::Person(authority) => {
+            Self::Person(authority, _) => {
                 let creates = step == Step::Create && authority.roles().has(AdminRole::CreateClient);
                 if creates || authority.has(Right::ManageClients) {
                     Ok(Introduced::Authenticated)
@@ -121,9 +121,9 @@ impl Caller {
     /// 401, or 403 for a person; the same whether there is such a client.
     pub(super) fn check(&self, client: Option<&ClientView>, step: Step) -> Result<(), Error> {
         match self {
-            Self::Person(_) if step == Step::View && self.may_view() => Ok(()),
-            Self::Person(authority) if step != Step::View && authority.has(Right::ManageClients) => Ok(()),
-            Self::Person(_) => Err(forbidden()),
+            Self::Person(..) if step == Step::View && self.may_view() => Ok(()),
+            Self::Person(authority, _) if step != Step::View && authority.has(Right::ManageClients) => Ok(()),
+            Self::Person(..) => Err(forbidden()),
             Self::Initial { .. } if step == Step::View => {
                 Err(invalid_token("Not initial access token allowed"))
             }

@@ -36,7 +36,7 @@ pub(super) fn web_origins(realm: &RealmView, caller: &Caller) -> Vec<String> {
         Caller::Initial { web_origins, .. } if !web_origins.is_empty() => return web_origins.clone(),
         Caller::Nobody => Introduced::Anonymous,
         Caller::Own { introduced, .. } => *introduced,
-        Caller::Initial { .. } | Caller::Person(_) => Introduced::Authenticated,
+        Caller::Initial { .. } | Caller::Person(..) => Introduced::Authenticated,
     };
     let policies = of(realm, introduced).filter(|policy| policy.provider_id == "registration-web-origins");
     policies.flat_map(|policy| list(policy, "web-origins")).cloned().collect()

@@ -206,10 +206,7 @@ fn protections(image: &RealmImage) -> Vec<String> {
         protection::unbuilt(&entry.client)
             .map(move |(what, setting)| format!("client {name:?}: {setting} is not built; it gets no {what}"))
     });
-    let policies = unenforced(&image.parts.realm).into_iter();
-    let of_policies =
-        policies.map(|(policy, executor)| format!("client policy {policy:?}: {executor:?} is not built"));
-    of_clients.chain(of_policies).collect()
+    of_clients.chain(unenforced(&image.parts.realm)).collect()
 }
 
 /// Executions that a login of this realm can meet and that are not built.

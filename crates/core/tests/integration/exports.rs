@@ -227,7 +227,7 @@ async fn what_nobody_reads_comes_back_from_every_depth_and_is_listed() {
 #[tokio::test]
 async fn protections_that_are_not_built_stand_first_in_the_report() {
     let house = House::open().await;
-    let policies = json!([{"name": "strict", "enabled": true, "profiles": ["fapi-1-baseline"],
+    let policies = json!([{"name": "strict", "enabled": true, "profiles": ["fapi-1-advanced"],
                            "conditions": [{"condition": "any-client"}]}]);
     let given = json!({
         "realm": "r", "clientPolicies": {"policies": policies},
@@ -242,7 +242,7 @@ async fn protections_that_are_not_built_stand_first_in_the_report() {
         "{:#?}",
         report.unbuilt
     );
-    assert!(report.unbuilt[1].contains("\"strict\"") && report.unbuilt[1].contains("fapi-1-baseline"));
+    assert!(report.unbuilt[1].contains("\"strict\"") && report.unbuilt[1].contains("holder-of-key-enforcer"));
     assert_eq!(report.literals, ["$.clients[0].rootUrl: ${APP_HOST}"]);
 }
 

@@ -35,7 +35,7 @@ impl Journey {
             idp_hint: self.request.idp_hint.as_deref(),
             is_interactive: true,
         };
-        flow::next(self.flow_alias(), &self.tab.progress(), &facts)
+        flow::next(&self.flow_alias(), &self.tab.progress(), &facts)
     }
 
     /// The level that the action in `kc_action` needs.
@@ -45,7 +45,7 @@ impl Journey {
         if self.request.action.as_deref() != Some(Action::ConfigureTotp.alias()) || !counts {
             return None;
         }
-        levels::to_set_up(Flows::of(&self.browser.realm), self.flow_alias(), "otp", credentials)
+        levels::to_set_up(Flows::of(&self.browser.realm), &self.flow_alias(), "otp", credentials)
     }
 
     /// The level below which the client gets no code: that of an essential `acr` claim, or the client's minimum.

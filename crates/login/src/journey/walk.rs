@@ -1,6 +1,6 @@
 //! Runs the flow interpreter for a browser, and records the user's answers.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use keyraft_core::{
     Error, UserRecord, eligibility,
@@ -166,19 +166,22 @@ impl Journey {
         Ok(())
     }
 
-    /// The alias of the flow that runs. A client can override the browser flow.
-    pub(super) fn flow_alias(&self) -> &str {
+    /// The alias of the flow that runs. A client policy or the client can override the browser flow.
+    pub(super) fn flow_alias(&self) -> Cow<'_, str> {
         let realm = &self.browser.realm;
         match self.tab.door {
             Door::SignIn | Door::Link => {}
-            Door::ResetCredentials => return &realm.realm.reset_credentials_flow,
-            Door::Registration => return &realm.realm.registration_flow,
+            Door::ResetCredentials => return Cow::from(&realm.realm.reset_credentials_flow),
+            Door::Registration => return Cow::from(&realm.realm.registration_flow),
+        }
+        if let Some(alias) = self.login.parts().protocol.browser_flow(&self.request) {
+            return Cow::from(alias);
         }
         let overridden = self.browser.client.client.authentication_flow_binding_overrides.get("browser");
-        match overridden.filter(|id| !id.is_empty()) {
+        Cow::from(match overridden.filter(|id| !id.is_empty()) {
             // An override that names no flow must not fall back to the realm's, which might ask for less.
             Some(id) => realm.flows.iter().find(|flow| flow.id.as_str() == id).map_or(id, |flow| &flow.alias),
             None => &realm.realm.browser_flow,
-        }
+        })
     }
 }

@@ -37,6 +37,8 @@ pub struct Continuation {
     pub device: Option<Hash>,
     /// Thumbprint of the key that redeems the code.
     key: Option<String>,
+    /// The alias of the browser flow that a client policy selected.
+    pub flow: Option<String>,
 }
 
 /// SHA-256 of the verifier that a challenge asks for; none for a challenge that no verifier meets.
@@ -97,6 +99,7 @@ impl Continuation {
             acr: Vec::new(),
             device: None,
             key: request.dpop_jkt.clone(),
+            flow: None,
         }
     }
 
@@ -104,6 +107,12 @@ impl Continuation {
     #[must_use]
     pub fn called(self, acr: Vec<String>) -> Self {
         Self { acr, ..self }
+    }
+
+    /// The same, with the browser flow that a client policy selected.
+    #[must_use]
+    pub fn with_flow(self, flow: Option<String>) -> Self {
+        Self { flow, ..self }
     }
 
     /// For somebody whom no application sent: to a page of ours, with a code that nobody redeems.
@@ -120,6 +129,7 @@ impl Continuation {
             acr: Vec::new(),
             device: None,
             key: None,
+            flow: None,
         }
     }
 
@@ -144,8 +154,8 @@ impl Continuation {
 
     /// Reads what [`Self::to_bytes`] wrote.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        // What a release before this one sealed says nothing of a key.
-        postcard::from_bytes(bytes).or_else(|_| postcard::from_bytes(&[bytes, &[0]].concat())).ok()
+        // Earlier releases sealed no key or no flow; a zero byte reads as `None`.
+        postcard::from_bytes(bytes).or_else(|_| postcard::from_bytes(&[bytes, &[0, 0]].concat())).ok()
     }
 
     /// Whether an application's request stands behind it, not a device or a page of ours.
@@ -165,7 +175,7 @@ impl Continuation {
         let Browser { realm, client, .. } = browser;
         let lacks_pkce = self.challenge.is_none()
             && !gates::is_implicit(self.kind())
-            && gates::required_method(realm, client).is_some();
+            && gates::required_method(client).is_some();
         let lacks_level = request.level < acr::minimum(&realm.realm, &client.client);
         if self.device.is_some() { lacks_level } else { self.is_asked() && (lacks_pkce || lacks_level) }
     }

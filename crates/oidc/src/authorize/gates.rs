@@ -7,7 +7,8 @@
 use std::borrow::Cow;
 
 use http::StatusCode;
-use keyraft_core::{ClientView, Error, RealmView};
+use keyraft_core::client_policies::Violation;
+use keyraft_core::{ClientView, Error};
 use keyraft_model::Client;
 use keyraft_wire::oauth::authorization_request::Unreadable;
 use keyraft_wire::oauth::pkce::{self, Method};
@@ -18,8 +19,8 @@ use keyraft_wire::oauth::{
 
 use super::request_object::RequestObjectError;
 use crate::asked::Asked;
+use crate::client_policies;
 use crate::pages::Sentence;
-use crate::protection;
 use crate::tokens::GrantedScopes;
 
 const STANDARD_FLOW_OFF: &str = "Client is not allowed to initiate browser login with given \
@@ -96,6 +97,9 @@ pub enum AuthorizeError {
     /// The client's tokens would be less protected than was configured: it is told what is missing.
     #[error("{1:?}")]
     Unprotected(Back, Option<Cow<'static, str>>),
+    /// A client policy refuses the request. The client is notified if its redirect URI was verified by then.
+    #[error("{1}")]
+    Policy(Option<Box<Back>>, Violation),
     /// Something that the client is told.
     #[error("{1:?} {2:?}")]
     Told(Back, ErrorCode, Option<Cow<'static, str>>),
@@ -109,10 +113,12 @@ pub enum AuthorizeError {
 pub enum Face<'a> {
     /// A page: nobody may be redirected.
     Page(Sentence),
+    /// A page with an error description that has no message key.
+    Description(&'a str),
     /// A page that says that we are at fault.
     Failure(&'a Error),
     /// The way back to the client.
-    Redirect(&'a Back, ErrorCode, &'a Option<Cow<'static, str>>),
+    Redirect(&'a Back, ErrorCode, Option<&'a str>),
 }
 
 impl AuthorizeError {
@@ -142,9 +148,19 @@ impl AuthorizeError {
             Self::RegistrationOff => Sentence::bad_request("registrationNotAllowedMessage"),
             Self::ResetOff => Sentence::bad_request("resetCredentialNotAllowedMessage"),
             Self::Unprotected(back, missing) => {
-                return Face::Redirect(back, ErrorCode::InvalidRequest, missing);
+                return Face::Redirect(back, ErrorCode::InvalidRequest, missing.as_deref());
             }
-            Self::Told(back, code, description) => return Face::Redirect(back, *code, description),
+            Self::Told(back, code, description) => {
+                return Face::Redirect(back, *code, description.as_deref());
+            }
+            Self::Policy(None, violation) => return Face::Description(&violation.description),
+            Self::Policy(Some(back), violation) => {
+                return Face::Redirect(
+                    back,
+                    client_policies::error_code(violation),
+                    Some(&violation.description),
+                );
+            }
         })
     }
 }
@@ -220,7 +236,7 @@ pub fn pass(
     let passed = GATES
         .iter()
         .try_for_each(|gate| gate(&view))
-        .and_then(|()| if is_implicit(kind) { Ok(Method::Plain) } else { proof(asked, client, request) });
+        .and_then(|()| if is_implicit(kind) { Ok(Method::Plain) } else { proof(client, request) });
     match passed {
         Ok(method) => Ok(Passed { back, kind, method }),
         Err((code, description)) => Err(AuthorizeError::Told(back, code, description)),
@@ -344,12 +360,9 @@ pub(super) fn is_implicit(kind: ResponseType) -> bool {
     kind.is_front_channel() && !kind.code
 }
 
-/// The `code_challenge_method` that a client has to use, by its settings or the realm's policies.
-pub(super) fn required_method<'a>(realm: &RealmView, client: &'a ClientView) -> Option<&'a str> {
-    match client.client.attribute("pkce.code.challenge.method") {
-        None if protection::demands(realm, client).pkce => Some("S256"),
-        configured => configured,
-    }
+/// The `code_challenge_method` that a client has to use.
+pub(super) fn required_method(client: &ClientView) -> Option<&str> {
+    client.client.attribute("pkce.code.challenge.method")
 }
 
 /// PKCE (RFC 7636): what the client must send, and whether it did.
@@ -357,12 +370,8 @@ pub(super) fn required_method<'a>(realm: &RealmView, client: &'a ClientView) -> 
 /// # Errors
 ///
 /// What it is told.
-pub(crate) fn proof(
-    asked: &Asked,
-    client: &ClientView,
-    request: &AuthorizationRequest,
-) -> Result<Method, Shut> {
-    let required = required_method(&asked.realm, client);
+pub(crate) fn proof(client: &ClientView, request: &AuthorizationRequest) -> Result<Method, Shut> {
+    let required = required_method(client);
     let challenge = request.code_challenge.as_deref();
     let sent = request.code_challenge_method.as_deref();
     if let Some(required) = required {

@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode};
 use keyraft_cluster::command::{NewClientSession, NewCode};
 use keyraft_cluster::session::{Kind, Notes};
+use keyraft_core::client_policies::{Context, Effects, Event};
 use keyraft_core::{Core, Error, limits};
 use keyraft_login::protocol::{Browser, Finished, Grant, Granted, LoginRequest, Protocol, Refused, Told};
 use keyraft_model::{Client, DurationMs, Realm};
@@ -50,6 +51,11 @@ impl Protocol for OpenIdConnect {
         if asked.leads_astray(browser) || asked.asks_too_little(browser, request) {
             return Err(Refused::Expired);
         }
+        if asked.kind().is_front_channel() {
+            let cx = Context::new(&browser.realm, Event::ImplicitResponse, Some(client));
+            let checked = browser.realm.client_policies().run(&cx, &mut Effects::default());
+            checked.map_err(|_| Refused::AccessDenied)?;
+        }
         let (secret, hash) = code::new(sid, &client.id);
         let acr = acr::reached(realm, client, &asked.acr, finished);
         let challenge = asked.challenge();
@@ -82,6 +88,10 @@ impl Protocol for OpenIdConnect {
         let words = scope.split(' ').filter_map(|word| word.split_once(':'));
         let named = words.filter(|(name, alias)| asks(name) && !matches!(*alias, "" | "*"));
         named.map(|(_, alias)| alias.to_owned()).collect()
+    }
+
+    fn browser_flow(&self, request: &LoginRequest) -> Option<String> {
+        Continuation::from_bytes(&request.continuation)?.flow
     }
 
     fn told(&self, request: &LoginRequest) -> Told {

@@ -70,6 +70,8 @@ impl RequestObjectError {
 pub(crate) struct Unpacked {
     /// The object's members over the parameters around it.
     pub(crate) params: Params,
+    /// The object's claims alone, as text.
+    pub(crate) object: Params,
     /// Whether they name different response types.
     pub(crate) contradicts: bool,
 }
@@ -224,10 +226,11 @@ fn merge(
     let kind = claims.get("response_type").zip(params.get("response_type"));
     let kept = params.iter().filter(|(name, _)| !claims.contains_key(*name));
     let kept = kept.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let said = claims.iter().map(|(name, value)| (name.clone(), text(value)));
+    let said: Vec<_> = claims.iter().map(|(name, value)| (name.clone(), text(value))).collect();
     Ok(Unpacked {
         contradicts: kind.is_some_and(|(within, around)| text(within) != around),
-        params: Params::new(kept.chain(said).collect()),
+        params: Params::new(kept.chain(said.iter().cloned()).collect()),
+        object: Params::new(said),
     })
 }
 

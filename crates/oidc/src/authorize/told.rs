@@ -22,12 +22,16 @@ pub(super) fn refused(oidc: &Oidc, asked: &Asked, params: &Params, door: Door, e
     let mut event = event(asked, kind, params.standard("client_id").filter(|_| is_named));
     event.details = details(wishes(params, error));
     event.details.extend(reason(error).map(|reason| ("reason".to_owned(), reason)));
+    if let AuthorizeError::Policy(_, violation) = error {
+        event.details.extend(violation.details());
+    }
     event.error = Some(word.to_owned());
     oidc.core.events.emit(&event);
 }
 
 const fn word(error: &AuthorizeError) -> Option<&'static str> {
     Some(match error {
+        AuthorizeError::Policy(_, violation) => violation.error,
         AuthorizeError::Plain => "ssl_required",
         AuthorizeError::RealmDisabled => "realm_disabled",
         AuthorizeError::ClientUnknown => "client_not_found",
@@ -77,7 +81,7 @@ fn wishes<'a>(params: &'a Params, error: &AuthorizeError) -> Vec<(&'static str, 
             return params.standard("redirect_uri").map(|uri| ("redirect_uri", uri)).into_iter().collect();
         }
         AuthorizeError::Told(_, code, _) => *code,
-        AuthorizeError::Unprotected(..) => ErrorCode::InvalidRequest,
+        AuthorizeError::Unprotected(..) | AuthorizeError::Policy(Some(_), _) => ErrorCode::InvalidRequest,
         _ => return Vec::new(),
     };
     let sent = params.standard("response_type");

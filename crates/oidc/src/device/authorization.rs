@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use keyraft_cluster::command::StartDevice;
+use keyraft_core::client_policies::{Event, Violation};
 use keyraft_core::{ClientView, Error};
 use keyraft_model::DurationMs;
 use keyraft_web::page::NO_STORE;
@@ -18,6 +19,7 @@ use super::{DeviceCode, codes, is_allowed, page};
 use crate::asked::Asked;
 use crate::authorize::{continuation, gates};
 use crate::client_auth::{self, ClientAuthError};
+use crate::client_policies::{self, PolicyCheck};
 use crate::cors::{Cors, ForeignOrigin};
 use crate::pages::{self, Sentence};
 use crate::refusal::{Refusal, json};
@@ -49,6 +51,8 @@ enum DeviceError {
     /// The request lacks a proof of possession that its client needs, or has a bad one.
     #[error("{1:?}")]
     Proof(ErrorCode, Option<Cow<'static, str>>),
+    #[error(transparent)]
+    Policy(#[from] Violation),
     #[error("something behind us failed")]
     Failure(#[from] Error),
 }
@@ -73,6 +77,7 @@ impl DeviceError {
             Self::Proof(code, text) => {
                 Refusal { status: StatusCode::BAD_REQUEST, code: *code, description: text.clone() }
             }
+            Self::Policy(violation) => client_policies::refusal(violation),
             Self::Failure(error) => Refusal::failure(error),
         };
         refusal.into_response()
@@ -86,6 +91,7 @@ impl DeviceError {
             Self::Plain => "ssl_required".to_owned(),
             Self::RealmDisabled => "realm_disabled".to_owned(),
             Self::Duplicated | Self::Parameter(_) | Self::Proof(..) => "invalid_request".to_owned(),
+            Self::Policy(violation) => violation.error.to_owned(),
             Self::Failure(error) => error.to_string(),
         }
     }
@@ -127,8 +133,13 @@ pub(crate) async fn post(State(oidc): State<Oidc>, asked: Asked, Form(form): For
         }
         Err(error) => {
             let (kind, client) = ("OAUTH2_DEVICE_AUTH_ERROR", client.as_deref().map(|found| &found.client));
-            told::Refused { kind, client, word: error.word(), reason: error.reason() }
-                .tell(&oidc, &asked, &params);
+            if let DeviceError::Policy(violation) = &error {
+                let client_id = client.map(|client| client.client_id.as_str());
+                client_policies::emit(&oidc, &asked, kind, client_id, violation);
+            } else {
+                told::Refused { kind, client, word: error.word(), reason: error.reason() }
+                    .tell(&oidc, &asked, &params);
+            }
             if let DeviceError::Origin(error) = error {
                 return error.into_response();
             }
@@ -165,6 +176,7 @@ async fn codes(
     }
     let wishes = Params::new(par::wishes(params, client));
     let request = AuthorizationRequest::read(&wishes).map_err(|_| DeviceError::Parameter("max_age"))?;
+    PolicyCheck::new(asked, &client.client, params).run(Event::DeviceAuthorization, None)?;
     wait(oidc, asked, client, request).await
 }
 
@@ -175,8 +187,7 @@ async fn wait(
     client: &ClientView,
     request: AuthorizationRequest,
 ) -> Result<Codes, DeviceError> {
-    let method =
-        gates::proof(asked, client, &request).map_err(|(code, text)| DeviceError::Proof(code, text))?;
+    let method = gates::proof(client, &request).map_err(|(code, text)| DeviceError::Proof(code, text))?;
     let challenge = request.code_challenge.as_deref();
     // A challenge that is no hash is met by no verifier.
     let challenge = challenge.map(|text| continuation::hash_of(text, method).unwrap_or_default());

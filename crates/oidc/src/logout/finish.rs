@@ -6,16 +6,18 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::ClientView;
+use keyraft_core::client_policies::{Event, Violation};
 use keyraft_login::identity;
 use keyraft_login::pages::{ClientFrame, SigningOutPage, signed_out};
 use keyraft_web::headers::ContentPolicy;
 use keyraft_web::layout::Link;
 use keyraft_web::page::redirect;
 use keyraft_web::{CookieJar, Frame, Page};
-use keyraft_wire::oauth::{ResponseFields, ResponseMode, redirect_uri};
+use keyraft_wire::oauth::{Params, ResponseFields, ResponseMode, redirect_uri};
 
 use super::{Leaving, LogoutError, Wish};
 use crate::backchannel;
+use crate::client_policies::{self, PolicyCheck};
 use crate::pages;
 use crate::told::{details, event};
 
@@ -36,7 +38,13 @@ impl Leaving<'_> {
             identity::sign_out(&mut self.cookies);
         }
         self.record(&ended, wish);
-        let frames = self.frames(&ended).await?;
+        let frames = match self.frames(&ended).await? {
+            Ok(frames) => frames,
+            // The session has ended all the same: a policy must not keep a user signed in.
+            Err(violation) => {
+                return Ok(with_cookies(&self.cookies, client_policies::refusal(&violation).into_response()));
+            }
+        };
         let next = wish.next.as_ref().map(|uri| {
             ResponseFields::default()
                 .with_some("state", wish.state.as_deref())
@@ -75,21 +83,33 @@ impl Leaving<'_> {
         }
     }
 
-    /// The applications that are told in hidden frames (OpenID Connect Front-Channel Logout 1.0).
-    async fn frames(&self, ended: &[UserSession]) -> Result<Vec<ClientFrame>, keyraft_core::Error> {
+    /// The applications that are told in hidden frames (OpenID Connect Front-Channel Logout 1.0), unless a client
+    /// policy forbids that for one of them.
+    async fn frames(
+        &self,
+        ended: &[UserSession],
+    ) -> Result<Result<Vec<ClientFrame>, Violation>, keyraft_core::Error> {
         let mut frames = Vec::new();
         for session in ended {
             for id in session.clients.keys() {
                 let client = self.oidc.core.client_by_id(&self.asked.realm, id).await?;
-                frames.extend(client.and_then(|client| self.frame(&client, &session.sid)));
+                let Some(view) = client.filter(|view| view.client.frontchannel_logout) else { continue };
+                let checked = PolicyCheck::new(self.asked, &view.client, &Params::default())
+                    .run(Event::FrontChannelLogout, None);
+                if let Err(violation) = checked {
+                    let client_id = Some(view.client.client_id.as_str());
+                    client_policies::emit(self.oidc, self.asked, "LOGOUT_ERROR", client_id, &violation);
+                    return Ok(Err(violation));
+                }
+                frames.extend(self.frame(&view, &session.sid));
             }
         }
-        Ok(frames)
+        Ok(Ok(frames))
     }
 
     fn frame(&self, client: &Arc<ClientView>, sid: &str) -> Option<ClientFrame> {
         let client = &client.client;
-        let url = client.attribute("frontchannel.logout.url").filter(|_| client.frontchannel_logout)?;
+        let url = client.attribute("frontchannel.logout.url")?;
         // Anything but a web address would run in our page, or nowhere.
         redirect_uri::origin(url)?;
         let names_session =

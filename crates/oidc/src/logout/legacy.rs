@@ -9,6 +9,7 @@ use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::ClientView;
+use keyraft_core::client_policies::{Event, Violation};
 use keyraft_model::Client;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -17,6 +18,7 @@ use crate::Oidc;
 use crate::asked::Asked;
 use crate::backchannel;
 use crate::client_auth::{self, ClientAuthError};
+use crate::client_policies::{self, PolicyCheck};
 use crate::cors::{Cors, ForeignOrigin};
 use crate::dpop::{self, ProofError};
 use crate::refusal::Refusal;
@@ -40,6 +42,8 @@ enum LegacyError {
     OtherClient,
     #[error(transparent)]
     Proof(#[from] ProofError),
+    #[error(transparent)]
+    Policy(#[from] Violation),
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
 }
@@ -50,6 +54,7 @@ impl LegacyError {
             Self::Plain => Refusal::https_required(),
             Self::Client(error) => error.refusal(),
             Self::BearerOnly => Refusal::bad_request(ErrorCode::InvalidClient, self.to_string()),
+            Self::Policy(violation) => client_policies::refusal(violation),
             Self::NoToken => Refusal::bad_request(ErrorCode::InvalidRequest, self.to_string()),
             Self::Failure(error) | Self::Proof(ProofError::Failure(error)) => Refusal::failure(error),
             Self::Invalid | Self::OtherClient | Self::Proof(_) => {
@@ -65,6 +70,10 @@ impl LegacyError {
             Self::Plain | Self::BearerOnly | Self::Failure(_) | Self::Proof(ProofError::Failure(_)) => return,
             Self::Invalid | Self::OtherClient | Self::Proof(_) => {
                 ("invalid_token".to_owned(), Some(self.to_string()))
+            }
+            Self::Policy(violation) => {
+                let client_id = client.map(|client| client.client_id.as_str());
+                return client_policies::emit(oidc, asked, "LOGOUT_ERROR", client_id, violation);
             }
             Self::NoToken => ("invalid_request".to_owned(), Some(self.to_string())),
         };
@@ -120,6 +129,7 @@ async fn end(
         return Err(LegacyError::BearerOnly);
     }
     let presented = params.standard("refresh_token").ok_or(LegacyError::NoToken)?;
+    PolicyCheck::new(asked, &client.client, params).run(Event::Logout, None)?;
     let now = oidc.core.sessions.view().await?.now();
     let token = oidc.signatures.verify(Kind::RefreshHint, &asked.realm, &asked.issuer, presented, now);
     let token = token.map_err(|_| LegacyError::Invalid)?;

@@ -105,6 +105,9 @@ impl Told<'_> {
         if let TokenError::Grant(GrantError::StepNotBuilt(name) | GrantError::ActionNotBuilt(name)) = error {
             details.insert("reason".to_owned(), format!("{name} is not available in this release"));
         }
+        if let TokenError::Policy(_, violation) = error {
+            details.extend(violation.details());
+        }
         let error = Some(word(error, self.about.get().is_some()));
         let event = self.event(&format!("{}_ERROR", self.kind()), client);
         let event = Event { session_id, error, details, ..event };
@@ -176,7 +179,6 @@ fn has_reason(error: &TokenError) -> bool {
         error,
         TokenError::Unprotected(_)
             | TokenError::Proof(_)
-            | TokenError::PasswordRejected
             | TokenError::Grant(
                 GrantError::OfflineNotAllowed
                     | GrantError::AccountIncomplete
@@ -197,7 +199,8 @@ fn word(error: &TokenError, knows_user: bool) -> String {
     let grant = match error {
         TokenError::Grant(grant) => grant,
         TokenError::Client(error) => return error.word(),
-        TokenError::Unprotected(_) | TokenError::PasswordRejected => return "not_allowed".to_owned(),
+        TokenError::Unprotected(_) => return "not_allowed".to_owned(),
+        TokenError::Policy(_, violation) => return violation.error.to_owned(),
         TokenError::BearerOnly => return "invalid_client".to_owned(),
         TokenError::Proof(_) => return "invalid_dpop_proof".to_owned(),
         TokenError::Plain

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, Notes, UserSession};
+use keyraft_core::client_policies::Effects;
 use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, limits};
 use keyraft_crypto::{jose, random};
 use keyraft_model::UnixMs;
@@ -168,7 +169,7 @@ pub(crate) struct Made {
     pub(crate) username: String,
 }
 
-/// Makes the tokens.
+/// Makes the tokens, as the `effects` of client policies ask.
 ///
 /// # Errors
 ///
@@ -178,10 +179,15 @@ pub async fn issue(
     asked: &Asked,
     client: &Arc<ClientView>,
     authorization: Authorization,
+    effects: &Effects,
 ) -> Result<TokenSet, IssueError> {
     let realm = &signing_realm(&oidc.core, &asked.realm, client).await?;
     let user = &authorization.user;
     let granted = GrantedScopes::of(realm, client, Some(&authorization.scope)).permitted(realm, user);
+    let granted = match &effects.allowed_scopes {
+        Some(allowed) => granted.restricted(allowed),
+        None => granted,
+    };
     let all = granted.all();
     // As the original does: an answer narrowed to less than `openid` still brings the ID token.
     let exchange = authorization.exchange;
@@ -207,12 +213,16 @@ pub async fn issue(
     };
     let visible = subject.scopes().visible();
     let ends = Ends::new(realm, client, session, authorization.now);
+    let access_key = authorization.key.as_deref().filter(|_| !effects.bind_refresh_token_only);
+    let mut builder = TokenBuilder::new(subject.context(moment)).bound_to(access_key);
+    builder.is_lightweight |= effects.lightweight_access_token;
     let tokens = Maker {
         realm,
         client,
         authorization: &authorization,
         is_openid,
-        builder: TokenBuilder::new(subject.context(moment)).bound_to(authorization.key.as_deref()),
+        omits_refresh_token: effects.omit_refresh_token,
+        builder,
     };
     let beside = match serde_json::to_value(tokens.builder.beside_tokens()) {
         Ok(Value::Object(beside)) => beside,
@@ -231,7 +241,7 @@ pub async fn issue(
         token_type: match exchange.map(|exchange| exchange.issued) {
             // What is no access token is used in another way (RFC 8693 section 2.2.1).
             Some(Issued::IdToken) => "N_A",
-            _ if authorization.key.is_some() => "DPoP",
+            _ if access_key.is_some() => "DPoP",
             _ => bearer_type(client),
         },
         id_token,
@@ -298,6 +308,7 @@ struct Maker<'a> {
     client: &'a ClientView,
     authorization: &'a Authorization,
     is_openid: bool,
+    omits_refresh_token: bool,
     builder: TokenBuilder<'a>,
 }
 
@@ -331,12 +342,13 @@ impl<'a> Maker<'a> {
         let id_token =
             if self.is_openid { Some(self.id_token(Some(&access_token), ends.access)?) } else { None };
         let refresh_token = match session {
-            Some(session) if self.issues_refresh_tokens() => {
+            Some(session) if self.issues_refresh_tokens() && !self.omits_refresh_token => {
                 let (jti, reuse_id) = self.refresh_ids();
                 made.refresh = Some(jti.clone());
                 let is_offline = session.kind == Kind::Offline;
                 let refresh = RefreshClaims { jti, scope: all, is_offline, reuse_id };
-                let mut claims = self.builder.refresh_token(&claims, refresh, ends.refresh);
+                let builder = self.builder.bound_to(self.authorization.key.as_deref());
+                let mut claims = builder.refresh_token(&claims, refresh, ends.refresh);
                 claims.req_aud =
                     self.authorization.audience.iter().map(|client| client.as_str().into()).collect();
                 Some(sign(Use::RefreshToken, self.realm, &self.client.client, &claims)?)

@@ -111,6 +111,17 @@ impl<'a> GrantedScopes<'a> {
         self.at(narrowed)
     }
 
+    /// Only the scopes that `allowed` names. Unlike [`Self::narrowed`], this removes default scopes too.
+    #[must_use]
+    pub fn restricted(self, allowed: &[String]) -> Self {
+        let organizations: Vec<String> =
+            self.organizations.iter().filter(|word| allowed.contains(word)).cloned().collect();
+        let mut kept = self.at(organizations.clone());
+        kept.openid &= allowed.iter().any(|word| word == OPENID);
+        kept.scopes.retain(|scope| allowed.contains(&scope.name) || is_certain(scope, &organizations));
+        kept
+    }
+
     /// With these words for certain organizations instead of its own. A scope that was asked for by such words alone goes with
     /// the last of them.
     fn at(mut self, words: Vec<String>) -> Self {

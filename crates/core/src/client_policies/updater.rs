@@ -1,0 +1,162 @@
+//! Runs client policies when a client is created, updated, read or deleted.
+
+use std::{net::IpAddr, time::Duration};
+
+use keyraft_model::{Client, Rest};
+use serde_json::Value;
+
+use super::{ClientChange, Context, Effects, Event, Violation, conditions::Condition, proposal::Proposal};
+use crate::{Core, Error, RealmView, authority::Asker, authz, clients};
+
+/// How long resolving the host names of all conditions may take.
+const DNS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How the caller who creates or updates a client authenticated.
+#[derive(Clone, Copy, Debug)]
+pub enum Source<'a> {
+    /// With an access token at the admin API.
+    AdminApi(&'a Asker),
+    /// With an access token at the registration endpoint.
+    AccessToken(&'a Asker),
+    /// With an initial access token.
+    InitialAccessToken,
+    /// With the client's registration access token.
+    RegistrationAccessToken,
+    /// Not at all.
+    Anonymous,
+}
+
+/// What conditions know about the caller who creates or updates a client.
+#[derive(Debug, Default)]
+pub struct Updater {
+    /// Keycloak's name for the [`Source`].
+    pub(super) source: &'static str,
+    pub(super) is_admin_api: bool,
+    pub(super) server_url: String,
+    /// The names of the groups that the caller is a direct member of.
+    pub(super) groups: Vec<String>,
+    /// The roles that conditions name and the caller holds.
+    pub(super) roles: Vec<String>,
+    /// The hosts that conditions name and the request comes from.
+    pub(super) hosts: Vec<String>,
+}
+
+impl Core {
+    /// Looks up what the realm's conditions ask about a caller, so that running them needs no I/O.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn client_updater(
+        &self,
+        realm: &RealmView,
+        source: Source<'_>,
+        ip: IpAddr,
+        server_url: &str,
+    ) -> Result<Updater, Error> {
+        let policies = realm.client_policies();
+        if policies.is_empty() {
+            return Ok(Updater::default());
+        }
+        let (name, caller) = match source {
+            Source::AdminApi(caller) | Source::AccessToken(caller) => ("ByAuthenticatedUser", Some(caller)),
+            Source::InitialAccessToken => ("ByInitialAccessToken", None),
+            Source::RegistrationAccessToken => ("ByRegistrationAccessToken", None),
+            Source::Anonymous => ("ByAnonymous", None),
+        };
+        let hosts: Vec<&String> = policies.conditions().flat_map(Condition::hosts).collect();
+        let mut updater = Updater {
+            source: name,
+            is_admin_api: matches!(source, Source::AdminApi(_)),
+            server_url: server_url.trim_end_matches('/').to_owned(),
+            hosts: tokio::time::timeout(DNS_TIMEOUT, hosts_at(hosts, ip))
+                .await
+                .map_err(|elapsed| Error::Unavailable(Box::new(elapsed)))?,
+            ..Updater::default()
+        };
+        if let Some(caller) = caller {
+            let groups = caller.user.groups.iter().filter_map(|id| caller.realm.groups.find(id));
+            updater.groups = groups.map(|group| group.name.clone()).collect();
+            let held = authz::held_roles(&caller.realm, &caller.user);
+            let names: Vec<&String> = policies.conditions().flat_map(Condition::roles).collect();
+            for name in names {
+                let named = self.role_named(realm, name).await?;
+                if held.iter().any(|role| Some(&role.id) == named.as_ref()) {
+                    updater.roles.push(name.clone());
+                }
+            }
+        }
+        Ok(updater)
+    }
+}
+
+/// The host names and IP addresses among `hosts` that stand for `ip`.
+async fn hosts_at(hosts: Vec<&String>, ip: IpAddr) -> Vec<String> {
+    let mut matching = Vec::new();
+    for host in hosts {
+        if let Ok(mut found) = tokio::net::lookup_host((host.as_str(), 0)).await
+            && found.any(|address| address.ip().to_canonical() == ip.to_canonical())
+        {
+            matching.push(host.clone());
+        }
+    }
+    matching
+}
+
+impl Updater {
+    /// Runs the policies on a representation that creates a client or updates `stored`, and lets them change it.
+    ///
+    /// # Errors
+    /// The first [`Violation`].
+    pub fn check_proposal(
+        &self,
+        realm: &RealmView,
+        stored: Option<&Client>,
+        representation: &mut Rest,
+    ) -> Result<Effects, Violation> {
+        let mut proposal = Proposal { fields: representation, stored, updater: self };
+        let protocol = proposal.text("protocol").map(str::to_owned);
+        let change = ClientChange {
+            updater: self,
+            access_type: proposal.access_type(),
+            protocol: protocol.as_deref(),
+        };
+        let event = if stored.is_some() { Event::Update(&change) } else { Event::Register(&change) };
+        let mut effects = Effects::default();
+        realm.client_policies().run_on_proposal(
+            &Context::new(realm, event, stored),
+            &mut proposal,
+            &mut effects,
+        )?;
+        Ok(effects)
+    }
+
+    /// Runs the policies on the client that storing exactly this representation would produce.
+    ///
+    /// # Errors
+    /// The first [`Violation`].
+    pub fn check_result(
+        &self,
+        realm: &RealmView,
+        stored: Option<&Client>,
+        representation: &Rest,
+    ) -> Result<(), Violation> {
+        if realm.client_policies().is_empty() {
+            return Ok(());
+        }
+        // A representation without a preview is rejected when it is stored, with a more useful error.
+        let Ok(client) = clients::preview(realm, stored, representation) else { return Ok(()) };
+        let event = if stored.is_some() { Event::Updated(self) } else { Event::Registered(self) };
+        realm.client_policies().run(&Context::new(realm, event, Some(&client)), &mut Effects::default())
+    }
+
+    /// Runs the policies before a client gets a new secret: an update that proposes the client as it is stored.
+    ///
+    /// # Errors
+    /// The first [`Violation`].
+    pub fn check_new_secret(&self, realm: &RealmView, client: &Client) -> Result<(), Violation> {
+        let Ok(Value::Object(mut representation)) = serde_json::to_value(client) else {
+            return Err(Violation::new("server_error", "The client cannot be serialized"));
+        };
+        self.check_proposal(realm, Some(client), &mut representation).map(drop)
+    }
+}

@@ -1,0 +1,62 @@
+//! The error with which a client policy refuses a request.
+
+/// The result of a check by an executor.
+pub(super) type Verdict = Result<(), Violation>;
+
+/// A request that a client policy refuses. Each endpoint chooses the status and the form of its response.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{description}")]
+pub struct Violation {
+    /// Keycloak's error code.
+    pub error: &'static str,
+    /// Keycloak's error description.
+    pub description: String,
+    is_unsupported: bool,
+}
+
+impl Violation {
+    /// A violation with this error code.
+    pub fn new(error: &'static str, description: impl Into<String>) -> Self {
+        Self { error, description: description.into(), is_unsupported: false }
+    }
+
+    pub(super) fn request(description: impl Into<String>) -> Self {
+        Self::new("invalid_request", description)
+    }
+
+    pub(super) fn metadata(description: impl Into<String>) -> Self {
+        Self::new("invalid_client_metadata", description)
+    }
+
+    /// The request depends on `what`, which is not built.
+    pub(super) fn unsupported(what: &str) -> Self {
+        Self { is_unsupported: true, ..Self::request(what) }
+    }
+
+    /// Adds the policy's name if the cause is something that is not built. Keycloak's own descriptions stay as they are.
+    pub(super) fn in_policy(self, policy: &str) -> Self {
+        if !self.is_unsupported {
+            return self;
+        }
+        let what = self.description;
+        Self::request(format!(
+            "The client policy '{policy}' requires {what}, which is not part of this release"
+        ))
+    }
+
+    /// The details of the error event.
+    pub fn details(&self) -> impl Iterator<Item = (String, String)> {
+        [
+            ("reason", "client_policy_error"),
+            ("client_policy_error", self.error),
+            ("client_policy_error_detail", self.description.as_str()),
+        ]
+        .into_iter()
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+    }
+}
+
+/// Passes if `holds`; otherwise refuses with this error code and description.
+pub(super) fn require(holds: bool, error: &'static str, description: &str) -> Verdict {
+    if holds { Ok(()) } else { Err(Violation::new(error, description)) }
+}

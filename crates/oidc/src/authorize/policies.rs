@@ -1,0 +1,51 @@
+//! The client policy events of an authorization request.
+
+use keyraft_core::client_policies::{Authorization, Event, Parameters, ResponseType};
+use keyraft_wire::oauth::Params;
+
+use super::gates::{AuthorizeError, Passed};
+use crate::client_policies::{PolicyCheck, effective};
+
+/// Runs before the request is validated, so a violation is shown on a page.
+pub(super) fn before_validation(
+    check: &mut PolicyCheck<'_>,
+    pushed: Option<&Params>,
+) -> Result<(), AuthorizeError> {
+    if !check.is_needed() {
+        return Ok(());
+    }
+    let pushed = pushed.map(effective);
+    let event = Event::PreAuthorization(pushed.as_deref().map(Parameters));
+    check.run(event, None).map_err(|violation| AuthorizeError::Policy(None, violation))
+}
+
+/// A request that has passed the endpoint's own checks.
+pub(super) struct Validated<'a> {
+    /// The parameters in effect.
+    pub(super) params: &'a Params,
+    /// The claims of the request object.
+    pub(super) object: Option<&'a Params>,
+    pub(super) passed: &'a Passed,
+    pub(super) acr_values: &'a [String],
+    /// The current time in Unix seconds.
+    pub(super) now: i64,
+}
+
+/// Runs once the redirect URI is verified, so a violation is sent to the client.
+pub(super) fn after_validation(
+    check: &mut PolicyCheck<'_>,
+    request: &Validated<'_>,
+) -> Result<(), AuthorizeError> {
+    let Passed { back, kind, .. } = request.passed;
+    let object: Option<Vec<_>> = request.object.map(|claims| claims.iter().collect());
+    let authorization = Authorization {
+        effective: Parameters(&effective(request.params)),
+        request_object: object.as_deref().map(Parameters),
+        response_type: ResponseType { code: kind.code, id_token: kind.id_token, token: kind.token },
+        redirect_uri: &back.redirect_uri,
+        acr_values: request.acr_values,
+        now: request.now,
+    };
+    let checked = check.run(Event::Authorization(&authorization), request.params.standard("scope"));
+    checked.map_err(|violation| AuthorizeError::Policy(Some(Box::new(back.clone())), violation))
+}

@@ -1,0 +1,85 @@
+//! Runs the realm's client policies on protocol requests and reports their violations.
+
+use http::HeaderName;
+use keyraft_core::client_policies::{Context, Effects, Event, Parameters, Violation};
+use keyraft_model::Client;
+use keyraft_wire::oauth::{ErrorCode, Params};
+
+use crate::asked::Asked;
+use crate::refusal::Refusal;
+use crate::{Oidc, told};
+
+const DPOP: HeaderName = HeaderName::from_static("dpop");
+
+/// The policy checks of one request.
+pub(crate) struct PolicyCheck<'a> {
+    asked: &'a Asked,
+    client: &'a Client,
+    params: &'a Params,
+    /// What the executors have asked for so far.
+    pub(crate) effects: Effects,
+}
+
+impl<'a> PolicyCheck<'a> {
+    pub(crate) fn new(asked: &'a Asked, client: &'a Client, params: &'a Params) -> Self {
+        Self { asked, client, params, effects: Effects::default() }
+    }
+
+    /// Whether the realm has policies. If not, the caller need not prepare an event.
+    pub(crate) fn is_needed(&self) -> bool {
+        !self.asked.realm.client_policies().is_empty()
+    }
+
+    /// Runs the policies on an event; `scope` is that of the request or of its client session.
+    ///
+    /// # Errors
+    /// The first [`Violation`].
+    pub(crate) fn run(&mut self, event: Event<'_>, scope: Option<&str>) -> Result<(), Violation> {
+        if !self.is_needed() {
+            return Ok(());
+        }
+        let realm = &self.asked.realm;
+        let parameters: Vec<_> = self.params.iter().collect();
+        let cx = Context {
+            scope,
+            issuer: &self.asked.issuer,
+            parameters: Parameters(&parameters),
+            has_dpop_proof: self.asked.headers.get(DPOP).is_some_and(|proof| !proof.is_empty()),
+            ..Context::new(realm, event, Some(self.client))
+        };
+        realm.client_policies().run(&cx, &mut self.effects)
+    }
+}
+
+/// The parameters that an authorization request acts on: an over-long value is dropped, so it satisfies no policy.
+pub(crate) fn effective(params: &Params) -> Vec<(&str, &str)> {
+    params.iter().filter(|(name, _)| params.standard(name).is_some()).collect()
+}
+
+/// The violation's error code in a protocol response.
+pub(crate) fn error_code(violation: &Violation) -> ErrorCode {
+    let codes = [
+        ErrorCode::InvalidClient,
+        ErrorCode::InvalidDpopProof,
+        ErrorCode::InvalidGrant,
+        ErrorCode::InvalidRegistration,
+        ErrorCode::InvalidRequestObject,
+        ErrorCode::InvalidRequestUri,
+        ErrorCode::InvalidScope,
+        ErrorCode::InvalidToken,
+    ];
+    codes.into_iter().find(|code| code.as_str() == violation.error).unwrap_or(ErrorCode::InvalidRequest)
+}
+
+/// The JSON error response.
+pub(crate) fn refusal(violation: &Violation) -> Refusal {
+    Refusal::bad_request(error_code(violation), violation.description.clone())
+}
+
+/// Emits the error event of type `kind`.
+pub(crate) fn emit(oidc: &Oidc, asked: &Asked, kind: &str, client_id: Option<&str>, violation: &Violation) {
+    let mut event = told::event(asked, kind, client_id);
+    event.error = Some(violation.error.to_owned());
+    event.details.extend(violation.details());
+    oidc.core.events.emit(&event);
+}

@@ -1,0 +1,75 @@
+//! The client policy events of each grant.
+
+use keyraft_core::client_policies::{Event, Violation};
+use keyraft_model::Client;
+use keyraft_wire::oauth::ErrorCode;
+use keyraft_wire::oauth::token_request::GrantType;
+
+use super::TokenError;
+use crate::client_policies::{PolicyCheck, error_code};
+use crate::grants::GrantError;
+use crate::grants::token_exchange::ExchangeError;
+
+/// Runs the events that come before a grant is redeemed; `scope` is the request's parameter.
+pub(super) fn before_grant(
+    check: &mut PolicyCheck<'_>,
+    grant: GrantType,
+    client: &Client,
+    scope: Option<&str>,
+) -> Result<(), TokenError> {
+    let event = match grant {
+        GrantType::AuthorizationCode => Event::PreCodeGrant,
+        GrantType::ClientCredentials => Event::ClientCredentialsGrant,
+        GrantType::Password => Event::PasswordGrant,
+        GrantType::RefreshToken => Event::Refresh,
+        GrantType::TokenExchange => Event::TokenExchange,
+        GrantType::DeviceCode => return Ok(()),
+    };
+    check.run(event, scope).map_err(|violation| match disabled(grant, client) {
+        Some(error) => error.into(),
+        None => refused(violation),
+    })
+}
+
+/// Runs the events that come after a grant is redeemed; `scope` is what it granted.
+pub(super) fn after_grant(
+    check: &mut PolicyCheck<'_>,
+    grant: GrantType,
+    scope: &str,
+) -> Result<(), TokenError> {
+    let (redeemed, response) = match grant {
+        GrantType::AuthorizationCode => (Some(Event::CodeGrant), Event::TokenResponse),
+        GrantType::DeviceCode => (Some(Event::DeviceGrant), Event::PasswordOrDeviceResponse),
+        GrantType::ClientCredentials => (None, Event::TokenResponse),
+        GrantType::Password => (None, Event::PasswordOrDeviceResponse),
+        GrantType::RefreshToken => (None, Event::RefreshResponse),
+        GrantType::TokenExchange => return Ok(()),
+    };
+    if let Some(event) = redeemed {
+        // Keycloak answers `invalid_grant` here, whatever the executor's error code.
+        check
+            .run(event, Some(scope))
+            .map_err(|violation| TokenError::Policy(ErrorCode::InvalidGrant, violation))?;
+    }
+    check.run(response, Some(scope)).map_err(refused)
+}
+
+fn refused(violation: Violation) -> TokenError {
+    TokenError::Policy(error_code(&violation), violation)
+}
+
+/// The error for a grant that the client may not use at all, which Keycloak reports in preference to a violation.
+fn disabled(grant: GrantType, client: &Client) -> Option<GrantError> {
+    match grant {
+        GrantType::Password if !client.direct_access_grants_enabled => Some(GrantError::DirectGrantOff),
+        GrantType::Password if client.consent_required => Some(GrantError::ConsentRequired),
+        GrantType::ClientCredentials if client.public_client => Some(GrantError::PublicServiceAccount),
+        GrantType::ClientCredentials if !client.service_accounts_enabled => {
+            Some(GrantError::ServiceAccountOff)
+        }
+        GrantType::TokenExchange if !client.is_attribute("standard.token.exchange.enabled") => {
+            Some(ExchangeError::Off.into())
+        }
+        _ => None,
+    }
+}
