@@ -74,6 +74,7 @@ mod request_ids;
 mod reset_links;
 mod sameness;
 mod service_accounts;
+mod settings;
 mod shop;
 mod sign_out;
 mod stale;
@@ -81,6 +82,7 @@ mod starting;
 mod step_up;
 mod sweeps;
 mod transfer;
+mod user_profile;
 mod verifier;
 mod walks;
 

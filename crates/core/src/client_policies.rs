@@ -20,5 +20,6 @@ mod violation;
 pub use context::{Authorization, ClientChange, Context, Effects, Event, Parameters, ResponseType};
 pub use engine::ClientPolicies;
 pub(crate) use engine::unenforced;
+pub use executors::selected_flows;
 pub use updater::{Source, Updater};
 pub use violation::Violation;

@@ -13,6 +13,8 @@ use keyraft_model::{Client, ClientUuid, Rest, RoleId, ScopeId, UnixMs};
 use keyraft_store::{RolesOf, Tx, clients, role_lists, users};
 use serde_json::Value;
 
+pub(crate) use rules::check_imported_urls;
+
 pub use set_up::{KEY_LIFETIME, new_key};
 
 use crate::{

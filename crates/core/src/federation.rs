@@ -4,7 +4,7 @@
 //! in only with a password that is already stored here, as an import or an administrator left it. Keycloak also prefers
 //! such a password to the directory's, in every edit mode. Neither a mailbox nor a session can create one.
 
-use keyraft_model::{ComponentId, User};
+use keyraft_model::{Component, ComponentId, Realm, User};
 use keyraft_store::users;
 use serde::Deserialize as _;
 
@@ -56,11 +56,16 @@ pub fn link(user: &User) -> Option<&str> {
 
 /// The realm's provider with that id.
 pub(crate) fn provider(realm: &RealmView, id: &str) -> Option<Provider> {
-    let found = realm.components.iter().find(|of| of.id.as_str() == id && of.provider_type == USER_STORAGE);
+    provider_in(&realm.realm, &realm.components, id)
+}
+
+/// As [`provider`], for a realm that is being imported.
+pub(crate) fn provider_in(realm: &Realm, components: &[Component], id: &str) -> Option<Provider> {
+    let found = components.iter().find(|of| of.id.as_str() == id && of.provider_type == USER_STORAGE);
     if let Some(found) = found {
         return Some(Provider::new(&found.provider_id, found.config("enabled"), found.config("editMode")));
     }
-    let legacy = realm.realm.rest.get("userFederationProviders")?.as_array()?;
+    let legacy = realm.rest.get("userFederationProviders")?.as_array()?;
     let LegacyProvider { provider_name, config } =
         LegacyProvider::deserialize(legacy.iter().find(|entry| entry["id"] == id)?).ok()?;
     Some(Provider::new(&provider_name, config.enabled.as_deref(), config.edit_mode.as_deref()))

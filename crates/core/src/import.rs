@@ -25,6 +25,7 @@ use crate::{
     image::{RealmImage, Representation, UserImage},
     key_rotation, passwords,
     policies::password::PasswordPolicy,
+    settings::aliases,
 };
 
 mod batch;
@@ -131,6 +132,7 @@ pub(crate) async fn image(
 ) -> Result<(RealmImage, Report), Error> {
     let lacks_keys = contents::lacks_keys(&given) && !given.contains_key("privateKey");
     let literals = literals::remaining(&given);
+    let contradicting = aliases::apply(&mut given, None)?;
     legacy::renew(&mut given);
     contents::complete(&mut given);
     legacy::place_templates(&mut given);
@@ -138,6 +140,7 @@ pub(crate) async fn image(
     key_rotation::period(&image.parts.realm)?;
     crate::abuse_limits::check_settings(&image.parts.realm)?;
     findings.literals = literals;
+    findings.contradicting = contradicting;
     if lacks_keys {
         let realm = &image.parts.realm;
         let secs = u64::try_from(now.secs()).unwrap_or(0);

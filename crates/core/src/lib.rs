@@ -72,6 +72,7 @@ pub mod roles;
 pub mod rows;
 pub mod seal;
 pub mod sessions;
+pub mod settings;
 pub mod support;
 pub mod user_profile;
 pub mod users;

@@ -12,50 +12,35 @@ use crate::{
     Core, Error, RealmView, audit,
     authority::Authority,
     overlay::{fits, invalid, merge_attributes, text},
+    settings::mappers::MAPPERS,
 };
 
 /// The mapper types that this server knows, those of other protocols included for what an import brings.
-pub const TYPES: &[&str] = &[
-    "docker-v2-allow-all-mapper",
-    "oidc-acr-mapper",
-    "oidc-address-mapper",
-    "oidc-allowed-origins-mapper",
-    "oidc-amr-mapper",
-    "oidc-audience-mapper",
-    "oidc-audience-resolve-mapper",
-    "oidc-claims-param-token-mapper",
-    "oidc-claims-param-value-idtoken-mapper",
-    "oidc-full-name-mapper",
-    "oidc-group-membership-mapper",
-    "oidc-hardcoded-claim-mapper",
-    "oidc-hardcoded-role-mapper",
-    "oidc-nonce-backwards-compatible-mapper",
-    "oidc-organization-group-membership-mapper",
-    "oidc-organization-membership-mapper",
-    "oidc-role-name-mapper",
-    "oidc-session-state-mapper",
-    "oidc-sha256-pairwise-sub-mapper",
-    "oidc-sub-mapper",
-    "oidc-usermodel-attribute-mapper",
-    "oidc-usermodel-client-role-mapper",
-    "oidc-usermodel-property-mapper",
-    "oidc-usermodel-realm-role-mapper",
-    "oidc-usersessionmodel-note-mapper",
-    "saml-audience-mapper",
-    "saml-audience-resolve-mapper",
-    "saml-authn-context-class-ref-mapper",
-    "saml-group-membership-mapper",
-    "saml-hardcode-attribute-mapper",
-    "saml-hardcode-role-mapper",
-    "saml-organization-group-membership-mapper",
-    "saml-organization-membership-mapper",
-    "saml-role-list-mapper",
-    "saml-role-name-mapper",
-    "saml-user-attribute-mapper",
-    "saml-user-attribute-nameid-mapper",
-    "saml-user-property-mapper",
-    "saml-user-session-note-mapper",
-];
+pub const TYPES: &[&str] = &{
+    let mut ids = [""; MAPPERS.len()];
+    let mut index = 0;
+    while index < ids.len() {
+        ids[index] = MAPPERS[index].id;
+        index += 1;
+    }
+    ids
+};
+
+/// Whether tokens that this mapper applies to must be refused, because it cannot run and could have narrowed them.
+///
+/// Only pairwise subjects and role renaming take something away. A mapper of unknown type, such as a script, is skipped,
+/// as Keycloak skips one whose provider is not deployed.
+pub fn blocks_tokens(mapper: &ProtocolMapper) -> bool {
+    mapper.protocol == "openid-connect"
+        && match mapper.protocol_mapper.as_str() {
+            pairwise::KIND => bounds::excess(mapper).is_some(),
+            "oidc-role-name-mapper" => {
+                bounds::excess(mapper).is_some()
+                    || (mapper.config("role").is_some() && mapper.config("new.role.name").is_none())
+            }
+            _ => false,
+        }
+}
 
 /// What a mapper belongs to.
 #[derive(Clone, Debug)]

@@ -1,5 +1,29 @@
 //! The required actions that this release has: what a login can ask of a person before it is finished.
 
+use keyraft_model::{DurationMs, RequiredAction};
+
+use crate::settings::{Provider, required_actions::ACTIONS};
+
+/// Keycloak's default of `emailResendCooldownSeconds`.
+const RESEND_COOLDOWN_SECS: u32 = 30;
+
+/// The provider ids of the enabled actions that Keycloak does not ship.
+///
+/// Such an action refuses the users who have it. It is never triggered for others, as in a Keycloak without its provider.
+pub fn unknown_providers(actions: &[RequiredAction]) -> impl Iterator<Item = &str> {
+    let enabled = actions.iter().filter(|action| action.enabled);
+    let ids =
+        enabled.map(|action| if action.provider_id.is_empty() { &action.alias } else { &action.provider_id });
+    ids.map(String::as_str).filter(|id| Provider::find(ACTIONS, id).is_none())
+}
+
+/// How long a user must wait before the verification email is sent again.
+pub fn resend_cooldown(actions: &[RequiredAction]) -> DurationMs {
+    let action = actions.iter().find(|action| action.alias == Action::VerifyEmail.alias());
+    let configured = action.and_then(|action| action.config.get("emailResendCooldownSeconds")?.parse().ok());
+    DurationMs::from_secs(configured.unwrap_or(RESEND_COOLDOWN_SECS).into())
+}
+
 /// An action that is built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {

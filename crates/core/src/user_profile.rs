@@ -9,16 +9,19 @@ mod changes;
 mod config;
 mod email;
 mod metadata;
+mod read;
+mod reserved;
 mod store;
 mod validators;
 
 use indexmap::IndexMap;
-use keyraft_model::{Component, MultiAttributes, Rest, User, component::USER_PROFILE_PROVIDER};
+use keyraft_model::{MultiAttributes, Rest, User};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 pub use changes::changes;
 pub use email::is_email;
+use reserved::{is_internal, is_read_only, is_reserved};
 
 /// A realm's user profile, as Keycloak's `UPConfig`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -39,6 +42,9 @@ pub struct UserProfile {
     /// name that may not be edited.
     #[serde(skip)]
     pub guards_email: bool,
+    /// Why the stored profile cannot be read. While this is set, every change to a user's attributes is refused.
+    #[serde(skip)]
+    pub defect: Option<String>,
 }
 
 /// The attribute that holds a person's language.
@@ -179,20 +185,6 @@ impl Fault {
     }
 }
 
-/// Attributes that administrators set through other members, or that a directory owns: never by name.
-const READ_ONLY: [&str; 10] = [
-    "KERBEROS_PRINCIPAL",
-    "LDAP_ID",
-    "LDAP_ENTRY_DN",
-    "CREATED_TIMESTAMP",
-    "createTimestamp",
-    "modifyTimestamp",
-    "userCertificate",
-    "ENABLED",
-    "EMAIL_VERIFIED",
-    "disabledReason",
-];
-
 /// Attributes that are members of a user of their own.
 pub const ROOT: [&str; 4] = ["username", "email", "firstName", "lastName"];
 
@@ -200,33 +192,6 @@ pub const ROOT: [&str; 4] = ["username", "email", "firstName", "lastName"];
 const MAX_VALUE: usize = 2048;
 
 impl UserProfile {
-    /// The profile of a realm with these components: the stored one, else Keycloak's default.
-    pub fn of(components: &[Component]) -> Self {
-        let stored = components.iter().find(|component| component.provider_type == USER_PROFILE_PROVIDER);
-        let text = stored.and_then(|component| component.config("kc.user.profile.config"));
-        text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_else(Self::standard)
-    }
-
-    /// Keycloak's default profile.
-    ///
-    /// # Panics
-    /// Never: the profile is part of the program.
-    pub fn standard() -> Self {
-        serde_json::from_str(include_str!("user_profile/standard.json"))
-            .expect("the default profile is part of the program and tested")
-    }
-
-    /// Reads a `UPConfig` that shall be stored.
-    ///
-    /// # Errors
-    /// Keycloak's sentence in brackets.
-    pub fn parse(document: &Rest, scopes: &[&str]) -> Result<Self, String> {
-        let profile: Self = serde_json::from_value(without_nulls(Value::Object(document.clone())))
-            .map_err(|_| "[UserProfile configuration is invalid]".to_owned())?;
-        let faults = config::faults(&profile, scopes);
-        if faults.is_empty() { Ok(profile) } else { Err(format!("[{}]", faults.join(", "))) }
-    }
-
     /// The managed attributes. A profile without any (`{}`) has the four that every user has, without rules.
     pub fn attributes(&self) -> impl Iterator<Item = &Attribute> {
         self.attributes.iter().flatten()
@@ -267,7 +232,16 @@ impl UserProfile {
         {
             return false;
         }
-        if name == "username" && change.stored.is_some() && !change.username_editable {
+        if name == "username" && change.stored.is_some() {
+            // A username that follows the email address must not become a way to set one that the editor may not.
+            let follows_locked_email = change.email_as_username
+                && self.attribute("email").is_some_and(|email| !email.may_edit(change.editor));
+            if !change.username_editable || follows_locked_email {
+                return false;
+            }
+        }
+        let is_user = change.editor == Editor::User;
+        if is_user && !ROOT.contains(&name) && is_reserved(name) {
             return false;
         }
         match self.attribute(name) {
@@ -275,7 +249,7 @@ impl UserProfile {
             None if ROOT.contains(&name) => true,
             None if name == LOCALE => self.internationalized,
             None => match self.unmanaged_attribute_policy {
-                Some(Unmanaged::Enabled) => true,
+                Some(Unmanaged::Enabled) => !(is_user && is_internal(name)),
                 Some(Unmanaged::AdminEdit) => change.editor == Editor::Admin,
                 Some(Unmanaged::AdminView) | None => false,
             },
@@ -287,6 +261,9 @@ impl UserProfile {
     /// # Errors
     /// Every rule that it breaks, in Keycloak's order.
     pub fn check(&self, change: &Change<'_>) -> Result<MultiAttributes, Vec<Fault>> {
+        if self.defect.is_some() {
+            return Err(vec![Fault::new("username", "error-user-profile-unreadable", vec![])]);
+        }
         let mut faults = Vec::new();
         let given = normal(change.given, change.email_as_username);
         let is_blank = |values: &Vec<String>| values.iter().all(|value| value.trim().is_empty());
@@ -299,8 +276,11 @@ impl UserProfile {
         for name in names(self, &given, change.stored) {
             let stored = change.stored.and_then(|stored| stored.get(name));
             let value = given.get(name).cloned().or_else(|| self.default_value(name, change));
-            if !self.may_edit(name, change) {
-                if let Some(fault) = self.keeps(name, stored, value.as_ref(), change) {
+            let is_selected = self
+                .attribute(name)
+                .is_none_or(|attribute| attribute.is_selected(change.editor, change.scopes));
+            if !is_selected || !self.may_edit(name, change) {
+                if is_selected && let Some(fault) = self.keeps(name, stored, value.as_ref(), change) {
                     faults.push(fault);
                     // What is wrong with the value itself is said beside it.
                     faults.extend(self.faults_of(name, stored, value.as_deref().unwrap_or_default(), change));
@@ -324,8 +304,13 @@ impl UserProfile {
     ) -> Option<Fault> {
         let changed = value.is_some_and(|value| !value.is_empty()) && value != stored;
         if self.attribute(name).is_none() && !ROOT.contains(&name) {
-            let guarded = changed && self.unmanaged_attribute_policy.is_some() && is_read_only(name);
+            let is_guarded = if change.editor == Editor::User { is_reserved } else { is_read_only };
+            let guarded = changed && self.unmanaged_attribute_policy.is_some() && is_guarded(name);
             return guarded.then(|| Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![]));
+        }
+        // An error for a wrong value and none for the right one would let a user guess a hidden attribute.
+        if change.editor == Editor::User && name != "username" && !self.may_view(name, Editor::User) {
+            return None;
         }
         let by_email = change.email_as_username
             && (name == "username" || (name == "email" && !change.username_editable));
@@ -349,14 +334,16 @@ impl UserProfile {
             }
             return too_long(name, value);
         };
-        if !attribute.is_selected(change.scopes) {
-            return vec![];
-        }
         let required = attribute.is_required(change.editor, change.scopes);
         if required && value.is_empty() {
             return vec![Fault::new(name, "error-user-attribute-required", vec![])];
         }
         let mut faults = validators::faults(attribute, required, value);
+        if faults.is_empty() && stored.into_iter().flatten().filter(|stored| !stored.is_empty()).ne(value) {
+            let unusable = attribute.unusable_validators();
+            faults
+                .extend(unusable.map(|id| Fault::new(name, "error-validator-unavailable", vec![id.into()])));
+        }
         if !attribute.validations.contains_key("length") {
             faults.extend(too_long(name, value));
         }
@@ -401,16 +388,30 @@ impl Attribute {
     pub fn is_required(&self, editor: Editor, scopes: &[String]) -> bool {
         self.name == "username"
             || self.required.as_ref().is_some_and(|required| {
-                (required.roles.is_empty() && required.scopes.is_empty())
-                    || required.roles.iter().any(|role| role == editor.role())
-                    || required.scopes.iter().any(|scope| scopes.contains(scope))
+                if required.scopes.is_empty() {
+                    required.roles.is_empty() || editor.is_among(&required.roles)
+                } else {
+                    editor == Editor::User && required.scopes.iter().any(|scope| scopes.contains(scope))
+                }
             })
     }
 
-    /// Whether it is there at all for the client scopes that were asked for.
-    pub fn is_selected(&self, scopes: &[String]) -> bool {
+    /// Whether the attribute is part of the profile for the requested client scopes. If not, it cannot be changed.
+    pub fn is_selected(&self, editor: Editor, scopes: &[String]) -> bool {
         let wanted = self.selector.as_ref().map(|selector| selector.scopes.as_slice()).unwrap_or_default();
-        wanted.is_empty() || scopes.is_empty() || wanted.iter().any(|scope| scopes.contains(scope))
+        wanted.is_empty()
+            || editor == Editor::Admin
+            || matches!(self.name.as_str(), "username" | "email")
+            || wanted.iter().any(|scope| scopes.contains(scope))
+    }
+
+    /// The ids of its validators that are unknown or misconfigured. Each refuses every change to the attribute.
+    pub fn unusable_validators(&self) -> impl Iterator<Item = &str> {
+        let unusable = self
+            .validations
+            .iter()
+            .filter(|(id, rules)| config::validator_fault(&self.name, id, rules).is_some());
+        unusable.map(|(id, _)| id.as_str())
     }
 }
 
@@ -475,23 +476,6 @@ fn names<'a>(
     let given = given.keys().map(String::as_str);
     let stored = stored.into_iter().flat_map(|stored| stored.keys().map(String::as_str));
     managed.chain(given).chain(stored).collect()
-}
-
-/// Jackson takes `null` for "not there" everywhere.
-fn without_nulls(value: Value) -> Value {
-    match value {
-        Value::Object(members) => {
-            let members = members.into_iter().filter(|(_, value)| !value.is_null());
-            Value::Object(members.map(|(name, value)| (name, without_nulls(value))).collect())
-        }
-        Value::Array(elements) => Value::Array(elements.into_iter().map(without_nulls).collect()),
-        other => other,
-    }
-}
-
-fn is_read_only(name: &str) -> bool {
-    READ_ONLY.iter().any(|guarded| guarded.eq_ignore_ascii_case(name))
-        || name.starts_with("saml.persistent.name.id.for.")
 }
 
 fn too_long(name: &str, value: &[String]) -> Vec<Fault> {

@@ -67,6 +67,11 @@ pub(crate) async fn prepare(
         Action::ConfigureTotp => {
             Ok(refuse_device(journey, user).await?.map_or(Prepared::Show, Prepared::Answered))
         }
+        Action::UpdateProfile | Action::VerifyProfile if journey.browser.realm.profile().defect.is_some() => {
+            let page =
+                view::error(journey, StatusCode::INTERNAL_SERVER_ERROR, "error-user-profile-unreadable");
+            Ok(Prepared::Answered(Box::new(page)))
+        }
         Action::UpdatePassword | Action::UpdateProfile | Action::VerifyProfile | Action::Terms => {
             Ok(Prepared::Show)
         }

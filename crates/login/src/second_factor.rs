@@ -1,7 +1,7 @@
 //! A device that one client's flow asks for is not changed by way of another client that asks for a password alone.
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{Core, Error, RealmView};
+use keyraft_core::{Core, Error, RealmView, client_policies};
 use keyraft_model::{Flow, UnixMs};
 
 use crate::flow::{Flows, Progress, levels};
@@ -43,8 +43,7 @@ pub async fn is_out_of_reach(
         return Ok(false);
     }
     let bound = core.flows_of_clients(&realm.realm.id).await?;
-    let usual = [&realm.realm.browser_flow, &realm.realm.direct_grant_flow];
-    Ok(higher
-        .iter()
-        .any(|flow| usual.contains(&&flow.alias) || bound.iter().any(|id| id == flow.id.as_str())))
+    let mut usual = client_policies::selected_flows(&realm.realm);
+    usual.extend([realm.realm.browser_flow.clone(), realm.realm.direct_grant_flow.clone()]);
+    Ok(higher.iter().any(|flow| usual.contains(&flow.alias) || bound.iter().any(|id| id == flow.id.as_str())))
 }

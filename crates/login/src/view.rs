@@ -123,7 +123,10 @@ pub(crate) fn consent(journey: &Journey, user: &UserRecord) -> Response {
             detail: handed_over(asked.text, &user.user, &t),
         })
         .collect();
-    let attributes = &journey.browser.client.client;
+    // Earlier releases imported these URLs unchecked, so a stored one may be a script.
+    let is_web =
+        |link: &&str| url::Url::parse(link).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
+    let web_link = |name: &str| journey.browser.client.client.attribute(name).filter(is_web);
     let host = journey.browser.client.client.redirect_uris.first().and_then(|uri| url::Url::parse(uri).ok());
     let host = host.as_ref().and_then(|url| url.host_str()).map(str::to_owned);
     let from_elsewhere = journey.request.demands_consent;
@@ -137,8 +140,8 @@ pub(crate) fn consent(journey: &Journey, user: &UserRecord) -> Response {
         username: &user.user.username,
         client_host: host.as_deref(),
         scopes: &scopes,
-        policy: attributes.attribute("policyUri"),
-        terms: attributes.attribute("tosUri"),
+        policy: web_link("policyUri"),
+        terms: web_link("tosUri"),
     };
     journey.with_cookies(Page::new(&page, &t).into_response())
 }

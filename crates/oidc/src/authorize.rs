@@ -207,7 +207,7 @@ async fn prepare(
         };
         policies::after_validation(&mut check, &validated)?;
     }
-    let mut protected = protection::check(&client, request.scope.as_deref());
+    let mut protected = protection::check(&asked.realm, &client, request.scope.as_deref());
     if passed.back.mode.is_signed() {
         protected =
             protected.and_then(|()| protection::check_setting(&client, Protected::AuthorizationResponse));

@@ -1,9 +1,9 @@
 //! Protocol mappers: rules of clients and client scopes that put claims into tokens.
 //!
 //! A mapper is [compiled](Mapper::compile) once from its configuration and then [applied](apply) to every
-//! token. It reads the [`TokenContext`] and writes [`Claims`]; it has no clock and no I/O. A mapper of a kind
-//! that is not known here, and a value that does not fit its type, add nothing: a token with a claim
-//! less is safe, a token with a wrong one is not.
+//! token. It reads the [`TokenContext`] and writes [`Claims`]; it has no clock and no I/O. A value that does not
+//! fit its type adds nothing. A mapper of an unknown type is not compiled; `protection` refuses the tokens that it would
+//! apply to.
 
 mod claim_path;
 mod compile;
@@ -83,7 +83,7 @@ enum Source {
     FullName,
     Address(user::AddressNames),
     Groups { full_path: bool },
-    Organizations { ids: bool, attributes: bool },
+    Organizations(organizations::Details),
     OrganizationGroups { roles: bool },
     HardcodedClaim(String),
     HardcodedRole { client_id: Option<String>, role: String },
@@ -167,11 +167,11 @@ impl Mapper {
             Source::Groups { full_path } => {
                 self.put(claims, user::groups(context.realm, record, *full_path));
             }
-            Source::Organizations { ids, attributes } => {
+            Source::Organizations(details) => {
                 let his = context.scopes.organizations(context.realm, record);
-                let as_objects = *ids || *attributes || self.json_type == JsonType::Json;
+                let as_objects = details.as_objects;
                 let claim = if as_objects {
-                    organizations::described(&his, *ids, *attributes)
+                    organizations::described(&his, *details, record.user.email.as_deref())
                 } else {
                     let mut aliases = his.iter().map(|one| Claim::Text(one.alias.as_str().into()));
                     if self.multivalued { list(aliases) } else { aliases.next() }

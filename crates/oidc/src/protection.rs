@@ -1,8 +1,10 @@
 //! Clients whose tokens were to be protected in a way that is not built: they get none, and are told why.
 
-use keyraft_core::ClientView;
 use keyraft_core::protection::{self, Protected};
+use keyraft_core::{ClientView, RealmView, mappers};
 use keyraft_wire::oauth::scope;
+
+use crate::tokens::GrantedScopes;
 
 /// What is missing. The texts are those that clients hear.
 #[derive(Debug, thiserror::Error)]
@@ -10,18 +12,39 @@ pub(crate) enum Unprotected {
     /// A setting of the client.
     #[error("The client's setting {1} is not part of this release, so it gets no {0}")]
     Setting(Protected, &'static str),
+    /// A protocol mapper of the client or of a requested scope, and its type.
+    #[error("The protocol mapper '{0}' ({1}) cannot run in this release, so the client gets no tokens")]
+    Mapper(String, String),
 }
 
 /// Refuses a client whose access tokens would be weaker than was configured, or its ID tokens where it asks for one.
 ///
 /// # Errors
 /// [`Unprotected`], with the first thing that is missing.
-pub(crate) fn check(client: &ClientView, scope: Option<&str>) -> Result<(), Unprotected> {
+pub(crate) fn check(realm: &RealmView, client: &ClientView, scope: Option<&str>) -> Result<(), Unprotected> {
     check_setting(client, Protected::AccessToken)?;
     if scope::is_openid(scope) {
         check_setting(client, Protected::IdToken)?;
     }
-    Ok(())
+    check_mappers(realm, client, scope)
+}
+
+/// Refuses tokens for these scopes if a mapper that could have narrowed them cannot run.
+///
+/// # Errors
+/// [`Unprotected::Mapper`].
+pub(crate) fn check_mappers(
+    realm: &RealmView,
+    client: &ClientView,
+    scope: Option<&str>,
+) -> Result<(), Unprotected> {
+    let scopes = GrantedScopes::of(realm, client, scope);
+    let mut all =
+        scopes.iter().flat_map(|scope| &scope.protocol_mappers).chain(&client.client.protocol_mappers);
+    match all.find(|mapper| mappers::blocks_tokens(mapper)) {
+        Some(mapper) => Err(Unprotected::Mapper(mapper.name.clone(), mapper.protocol_mapper.clone())),
+        None => Ok(()),
+    }
 }
 
 /// Refuses what a setting of the client would have protected.

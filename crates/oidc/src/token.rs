@@ -149,7 +149,7 @@ async fn redeem(grant: GrantType, redemption: grants::Redemption<'_>) -> Result<
         return Err(TokenError::BearerOnly);
     }
     let wanted = redemption.params.standard("scope");
-    protection::check(client, wanted)?;
+    protection::check(&asked.realm, client, wanted)?;
     token_request::is_unambiguous(redemption.params, grant)?;
     let key = dpop::proof(oidc, asked, &Method::POST, "token", None).await?;
     let mut check = PolicyCheck::new(asked, &client.client, redemption.params);
@@ -174,6 +174,7 @@ async fn redeem(grant: GrantType, redemption: grants::Redemption<'_>) -> Result<
     if scope::is_openid(Some(&authorization.scope)) {
         protection::check_setting(client, Protected::IdToken)?;
     }
+    protection::check_mappers(&asked.realm, client, Some(&authorization.scope))?;
     match issue::issue(oidc, asked, client, authorization, &check.effects).await {
         Ok(tokens) => Ok(tokens),
         Err(IssueError::Audience(missing)) => {

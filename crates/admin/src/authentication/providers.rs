@@ -154,4 +154,18 @@ mod tests {
         assert!(BY_ID.values().all(|provider| !provider.choices.is_empty()));
         assert_eq!(required_actions().len(), 14);
     }
+
+    #[test]
+    fn every_offered_key_is_declared_in_the_flow_registry() {
+        for (id, offered) in &*BY_ID {
+            let row = keyraft_core::flows::providers::find(id).unwrap_or_else(|| panic!("{id} has no row"));
+            let is_declared = |property: &Value| row.keys.iter().any(|(key, _)| property["name"] == *key);
+
+            assert!(
+                row.support != keyraft_core::support::Support::Run
+                    || offered.properties.iter().all(is_declared),
+                "{id}"
+            );
+        }
+    }
 }

@@ -27,7 +27,7 @@ fn list<'a>(policy: &'a Component, name: &str) -> &'a [String] {
 }
 
 fn is_on(policy: &Component, name: &str, otherwise: bool) -> bool {
-    list(policy, name).first().map_or(otherwise, |value| value == "true")
+    list(policy, name).first().map_or(otherwise, |value| value.eq_ignore_ascii_case("true"))
 }
 
 /// The origins whose scripts may register and change clients.

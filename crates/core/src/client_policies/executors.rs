@@ -21,6 +21,7 @@ mod subject_token;
 mod token_options;
 mod unsupported;
 
+pub use self::auth_flow::selected_flows;
 use super::{Context, Effects, Event, proposal::Proposal, provider::Provider, violation::Verdict};
 use crate::support::Support;
 

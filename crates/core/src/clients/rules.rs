@@ -101,7 +101,42 @@ fn judge(client: &Client) -> Vec<Judged> {
         sector(client),
     ];
     judged.extend(urls(client));
-    judged.extend(client.redirect_uris.iter().map(|uri| redirect(uri, "A redirect URI")));
+    judged.extend(redirects(client));
+    judged
+}
+
+/// Applies the URL rules to a client in a realm file.
+///
+/// Only the schemes are checked in built-in clients, whose URLs contain the realm's name unescaped, and in clients with
+/// a `${placeholder}` in a URL, which the import report lists.
+///
+/// # Errors
+/// [`Error::Invalid`].
+pub(crate) fn check_imported_urls(client: &Client) -> Judged {
+    let fields = [&client.root_url, &client.base_url, &client.admin_url].into_iter().flatten();
+    let attributes = client.attributes.iter().filter(|(name, _)| URL_ATTRIBUTES.contains(&name.as_str()));
+    let mut all = fields.chain(&client.redirect_uris).chain(attributes.map(|(_, value)| value));
+    let schemes_only = super::is_built_in(&client.client_id) || all.any(|url| url.contains("${"));
+    together(urls(client).into_iter().chain(redirects(client)).filter(|judged| {
+        !schemes_only
+            || matches!(judged, Err(Error::Invalid { rule, .. }) if rule.ends_with("illegal scheme"))
+    }))
+}
+
+/// The attributes that [`urls`] and [`redirects`] check.
+const URL_ATTRIBUTES: [&str; 8] = [
+    "backchannel.logout.url",
+    "frontchannel.logout.url",
+    "policyUri",
+    "tosUri",
+    "jwks.url",
+    "logoUri",
+    "request.uris",
+    "post.logout.redirect.uris",
+];
+
+fn redirects(client: &Client) -> Vec<Judged> {
+    let mut judged: Vec<_> = client.redirect_uris.iter().map(|uri| redirect(uri, "A redirect URI")).collect();
     let after_logout = client.attribute("post.logout.redirect.uris").unwrap_or_default();
     let after_logout = after_logout.split("##").filter(|uri| !matches!(*uri, "" | "+" | "-"));
     judged.extend(after_logout.map(|uri| redirect(uri, "A post-logout redirect URI")));

@@ -261,6 +261,9 @@ pub static PROVIDERS: &[Provider] = {
     ]
 };
 
+/// The keys that Keycloak reads from any execution's configuration for the `amr` claim. They restrict nothing.
+pub const AMR_KEYS: [&str; 2] = ["default.reference.value", "default.reference.maxAge"];
+
 /// The row of a provider id; `None` for a third-party provider.
 pub fn find(id: &str) -> Option<&'static Provider> {
     PROVIDERS.iter().find(|provider| provider.id == id)

@@ -62,6 +62,7 @@ pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImag
         is_for: &of_protocol,
     };
     image.clients = clients::build(&mut given, &mut names, &realm_scopes, &mut mappings, now)?;
+    image.clients.iter().try_for_each(|entry| clients::check_urls(&entry.client))?;
     image.users = users::build(&mut given, &mut names, now)?;
     image.parts.organizations =
         organizations::build(&mut given, &mut image.users, &mut image.parts.groups, &mut names)?;

@@ -106,6 +106,14 @@ fn client(
     Ok(client)
 }
 
+/// Refuses a client with a URL that the admin API would refuse, and names the client.
+pub(super) fn check_urls(client: &Client) -> Result<(), Error> {
+    crate::clients::check_imported_urls(client).map_err(|error| match error {
+        Error::Invalid { rule, .. } => wrong(&format!("$.clients[{:?}]", client.client_id), &rule),
+        other => other,
+    })
+}
+
 /// What Keycloak gives a client that does not say.
 fn fill(given: &mut Rest) {
     let consents = given.get("consentRequired").and_then(Value::as_bool).unwrap_or(false);

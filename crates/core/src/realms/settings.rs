@@ -90,6 +90,7 @@ const NOT_SPECIFIED: &str = "not specified";
 pub(super) fn changed(current: &Realm, given: &Rest) -> Result<Realm, Error> {
     let mut given = given.clone();
     settle_policies(&mut given);
+    crate::settings::aliases::apply(&mut given, Some(&current.attributes))?;
     let mut realm: Realm = overlay(current, &given, &APART)?;
     settle_attributes(&mut realm, &given)?;
     settle_lists(&mut realm);

@@ -83,8 +83,8 @@ fn reference_faults(attribute: &Attribute, groups: &HashSet<&str>, scopes: &[&st
     faults
 }
 
-fn validator_fault(attribute: &str, validator: &str, rules: &Rest) -> Option<String> {
-    if !validators::NAMES.contains(&validator) {
+pub(super) fn validator_fault(attribute: &str, validator: &str, rules: &Rest) -> Option<String> {
+    if !validators::exists(validator, attribute) {
         return Some(format!("Validator '{validator}' defined for attribute '{attribute}' doesn't exist"));
     }
     let wrong = rule_faults(validator, rules);

@@ -6,7 +6,7 @@ use keyraft_store::components;
 use super::UserProfile;
 use crate::{Core, Error, RealmView, overlay::invalid};
 
-const CONFIG: &str = "kc.user.profile.config";
+pub(super) const CONFIG: &str = "kc.user.profile.config";
 
 impl Core {
     /// Replaces a realm's user profile by a `UPConfig` and returns it as it is stored.

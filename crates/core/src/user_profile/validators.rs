@@ -3,38 +3,21 @@
 use serde_json::Value;
 
 use super::{Attribute, Fault, email};
-use crate::pattern::Pattern;
+use crate::{
+    pattern::Pattern,
+    settings::{
+        Provider,
+        validators::{INTERNAL, VALIDATORS},
+    },
+};
 use keyraft_model::Rest;
 
-/// Every validator that a profile may name.
-pub(super) const NAMES: [&str; 25] = [
-    "length",
-    "integer",
-    "double",
-    "email",
-    "uri",
-    "pattern",
-    "options",
-    "local-date",
-    "iso-date",
-    "multivalued",
-    "person-name-prohibited-characters",
-    "username-prohibited-characters",
-    "up-username-not-idn-homograph",
-    "not-blank",
-    "not-empty",
-    // Keycloak's own, which hold for every user here whether a profile names them or not.
-    "organization-member-validator",
-    "up-attribute-required-by-metadata-value",
-    "up-blank-attribute-value",
-    "up-duplicate-email",
-    "up-duplicate-username",
-    "up-email-exists-as-username",
-    "up-immutable-attribute",
-    "up-registration-email-as-username-email-value",
-    "up-registration-email-as-username-username-value",
-    "up-registration-username-exists",
-];
+/// Whether a validator of this id runs for this attribute.
+pub(super) fn exists(id: &str, attribute: &str) -> bool {
+    Provider::find(VALIDATORS, id).is_some()
+        || INTERNAL.iter().any(|(known, only)| *known == id && only.is_none_or(|only| only == attribute))
+}
+
 /// Those that name each value that they do not let pass; the others stop at the first.
 const THOROUGH: [&str; 3] = ["email", "uri", "iso-date"];
 
@@ -60,15 +43,14 @@ pub(super) fn faults(attribute: &Attribute, required: bool, values: &[String]) -
 
 fn count(attribute: &Attribute, required: bool, values: &[String]) -> Option<Fault> {
     let rules = attribute.validations.get("multivalued");
-    let (least, most) = match (attribute.multivalued, rules) {
-        (true, None) => return None,
-        (true, Some(rules)) => {
-            (number(rules, "min").unwrap_or(0.0), number(rules, "max").unwrap_or(f64::MAX))
-        }
-        (false, _) => (if required && attribute.name != "username" { 1.0 } else { 0.0 }, 1.0),
+    let bound = |name: &str| number(rules?, name);
+    let (least, most) = if attribute.multivalued {
+        (bound("min").unwrap_or(0.0), bound("max").unwrap_or(f64::MAX))
+    } else {
+        (bound("min").unwrap_or(if required && attribute.name != "username" { 1.0 } else { 0.0 }), 1.0)
     };
     let count = u32::try_from(values.len()).unwrap_or(u32::MAX);
-    let fits = (least..=most).contains(&f64::from(count)) || (!attribute.multivalued && count == 0);
+    let fits = (least..=most).contains(&f64::from(count));
     (!fits).then(|| {
         Fault::new(&attribute.name, "error-invalid-multivalued-size", vec![plain(least), plain(most)])
     })
@@ -137,6 +119,11 @@ pub(super) fn number(rules: &Rest, name: &str) -> Option<f64> {
 /// Whether a configured switch is on, as boolean or as text.
 fn is_on(rules: &Rest, name: &str) -> bool {
     rules.get(name).is_some_and(|value| value.as_bool().unwrap_or(false) || value.as_str() == Some("true"))
+}
+
+/// Whether a boolean that defaults to true is true.
+fn is_on_by_default(rules: &Rest, name: &str) -> bool {
+    !rules.contains_key(name) || is_on(rules, name)
 }
 
 /// A number as Keycloak prints it among parameters: whole without a point.
@@ -211,17 +198,29 @@ fn uri(rules: &Rest, value: &str) -> Option<Broken> {
         let at = value[..at].encode_utf16().count();
         return wrong(&format!("Illegal character in path at index {at}: {value}"));
     }
+    let needs_url = is_on_by_default(rules, "requireValidUrl");
     let scheme = match url::Url::parse(value) {
-        Err(url::ParseError::RelativeUrlWithoutBase) => return wrong("URI is not absolute"),
+        Err(url::ParseError::RelativeUrlWithoutBase) if needs_url => return wrong("URI is not absolute"),
+        Err(url::ParseError::RelativeUrlWithoutBase) => None,
         Err(error) => return wrong(&error.to_string()),
-        Ok(url) => url.scheme().to_owned(),
+        Ok(url) => Some(url.scheme().to_owned()),
     };
-    let allowed = match rules.get("allowedSchemes").and_then(Value::as_array) {
-        Some(schemes) => schemes.iter().any(|allowed| allowed == scheme.as_str()),
+    let is_allowed = |scheme: &str| match rules.get("allowedSchemes").and_then(Value::as_array) {
+        Some(schemes) => schemes.iter().any(|allowed| allowed == scheme),
         None => scheme == "http" || scheme == "https",
     };
-    (!allowed).then(|| ("error-invalid-uri-scheme".to_owned(), vec![value.into(), scheme.into()]))
+    if let Some(scheme) = scheme.as_deref().filter(|scheme| !is_allowed(scheme)) {
+        return Some(("error-invalid-uri-scheme".to_owned(), vec![value.into(), scheme.into()]));
+    }
+    if let Some((_, fragment)) = value.split_once('#').filter(|_| !is_on_by_default(rules, "allowFragment")) {
+        return Some(("error-invalid-uri-fragment".to_owned(), vec![value.into(), fragment.into()]));
+    }
+    let unknown = scheme.filter(|scheme| needs_url && !URL_SCHEMES.contains(&scheme.as_str()))?;
+    wrong(&format!("unknown protocol: {unknown}"))
 }
+
+/// The schemes that `requireValidUrl` accepts: those for which Java can build a `URL`.
+const URL_SCHEMES: [&str; 6] = ["http", "https", "ftp", "file", "jar", "mailto"];
 
 /// Month, day and year with slashes, as Keycloak reads dates in English.
 fn is_local_date(value: &str) -> bool {

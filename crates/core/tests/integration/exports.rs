@@ -17,14 +17,14 @@ use crate::leaves::differences;
 
 const NOW: UnixMs = UnixMs(1_800_000_000_000);
 
-struct House {
+pub(crate) struct House {
     store: Db,
     hasher: Hasher,
     folder: PathBuf,
 }
 
 impl House {
-    async fn open() -> Self {
+    pub(crate) async fn open() -> Self {
         let folder = std::env::temp_dir().join(format!("keyraft-exports-{}", keyraft_crypto::random::uuid()));
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough");
         let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
@@ -36,7 +36,7 @@ impl House {
         house
     }
 
-    async fn import(&self, given: Value) -> import::Report {
+    pub(crate) async fn import(&self, given: Value) -> import::Report {
         let given = vec![given.as_object().expect("an object").clone()];
         let reports =
             import::import(&self.store, &self.hasher, given, IfThere::Refuse, NOW, &Progress::default())
@@ -281,7 +281,42 @@ async fn the_report_tells_what_refuses_from_what_is_gone_without() {
     let says = |lines: &[String], parts: &[&str]| {
         lines.len() == parts.len() && lines.iter().zip(parts).all(|(line, part)| line.contains(part))
     };
-    assert!(says(&report.unbuilt, &["client-x509", "foo(3)", "passwordBlacklist(x.txt)"]), "{report}");
-    assert!(says(&report.ignored, &["linked", "java-keystore", "kafka", "script-x.js"]), "{report}");
+    assert!(
+        says(&report.unbuilt, &["linked", "client-x509", "foo(3)", "passwordBlacklist(x.txt)"]),
+        "{report}"
+    );
+    assert!(says(&report.ignored, &["java-keystore", "kafka", "script-x.js"]), "{report}");
     assert!(plain.unbuilt.is_empty() && plain.ignored.is_empty(), "{plain}");
+}
+
+#[tokio::test]
+async fn import_report_says_what_happens_to_each_flow_step() {
+    let house = House::open().await;
+    let step = |id: &str, config: Option<&str>| json!({"authenticator": id, "requirement": "ALTERNATIVE", "authenticatorConfig": config});
+    let steps = [
+        step("auth-spnego", None),
+        step("identity-provider-redirector", Some("idp")),
+        step("organization", Some("members")),
+        step("webauthn-authenticator", None),
+        step("user-session-limits", None),
+    ];
+    let given = json!({
+        "realm": "r", "browserFlow": "own",
+        "authenticationFlows": [{"alias": "own", "providerId": "basic-flow", "topLevel": true, "authenticationExecutions": steps}],
+        "authenticatorConfig": [
+            {"alias": "idp", "config": {"defaultProvider": "corp"}},
+            {"alias": "members", "config": {"requiresUserMembership": "true"}},
+        ],
+    });
+
+    let report = house.import(given).await;
+
+    let ([redirector, webauthn], [spnego]) = (&report.unbuilt[..], &report.ignored[..]) else {
+        panic!("{report}")
+    };
+    assert!(
+        redirector.contains("defaultProvider \"corp\"") && spnego.contains("no Kerberos ticket"),
+        "{report}"
+    );
+    assert!(webauthn.contains("unless another alternative verifies a credential"), "{report}");
 }

@@ -9,4 +9,5 @@ mod leaves;
 mod races;
 mod realms;
 mod rows;
+mod settings;
 mod support;

@@ -5,8 +5,7 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, UserRecord, action_tokens::Purpose};
-use keyraft_model::DurationMs;
+use keyraft_core::{Error, UserRecord, action_tokens::Purpose, required_actions::resend_cooldown};
 use keyraft_web::mail::{Letter, MailedLink};
 
 use super::Done;
@@ -16,9 +15,6 @@ use crate::{
     mailing,
     view::{self, Notice},
 };
-
-/// How long one has to wait before the mail is sent again; Keycloak's.
-const COOLDOWN: DurationMs = DurationMs::from_secs(30);
 
 /// Sends the mail where it was not sent before; the inner error is the answer to give instead of the page.
 pub(super) async fn prepare(
@@ -43,7 +39,8 @@ pub(super) async fn prepare(
 pub(super) async fn submit(journey: &mut Journey, user: &UserRecord) -> Result<Done, Error> {
     let address = user.user.email.clone().unwrap_or_default();
     if let Some(mailed) = journey.tab.mailed.as_ref().filter(|mailed| mailed.to == address) {
-        let left = COOLDOWN.secs() - journey.now.since(mailed.at).secs();
+        let cooldown = resend_cooldown(&journey.browser.realm.required_actions);
+        let left = cooldown.secs() - journey.now.since(mailed.at).secs();
         if left > 0 {
             return Ok(Done::Again(Notice::Wait(left)));
         }

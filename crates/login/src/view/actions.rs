@@ -180,17 +180,18 @@ pub(super) fn profile_fields(
     use keyraft_core::user_profile::Editor;
     let realm = &journey.browser.realm;
     let profile = realm.profile();
+    let scopes = journey.scope_names();
     let mut fields = Vec::new();
     for attribute in profile.attributes().filter(|attribute| profile.may_view(&attribute.name, Editor::User))
     {
-        if attribute.name == "username" && is_name_fixed {
+        if (attribute.name == "username" && is_name_fixed) || !attribute.is_selected(Editor::User, &scopes) {
             continue;
         }
         let fault = faults.iter().find(|fault| fault.field == attribute.name);
         let label = attribute.display_name.as_deref().unwrap_or(&attribute.name);
         let value = given.get(&attribute.name).and_then(|values| values.first()).map_or("", String::as_str);
         let mut field = ProfileField::text(&attribute.name, &t.resolve(label), value);
-        field.required = attribute.is_required(Editor::User, &[]);
+        field.required = attribute.is_required(Editor::User, &scopes);
         field.read_only = !attribute.may_edit(Editor::User);
         field.error = fault.map(|fault| {
             // `{0}` of these texts is the field's name.

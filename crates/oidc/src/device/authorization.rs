@@ -214,12 +214,11 @@ async fn wait(
             interval: DurationMs::from_secs(interval),
         };
         if sessions.start_device(start).await? {
+            let short = realm.attribute("shortVerificationUri");
+            let verification_uri = short.map_or_else(|| page::entered_at(&asked.issuer), str::to_owned);
             return Ok(Codes {
-                verification_uri: page::entered_at(&asked.issuer),
-                verification_uri_complete: format!(
-                    "{}?user_code={user_code}",
-                    page::entered_at(&asked.issuer)
-                ),
+                verification_uri_complete: format!("{verification_uri}?user_code={user_code}"),
+                verification_uri,
                 device_code,
                 user_code,
                 expires_in,

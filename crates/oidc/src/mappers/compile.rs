@@ -8,6 +8,7 @@ use keyraft_model::ProtocolMapper;
 
 use crate::notes;
 
+use super::organizations::Details;
 use super::user::{AddressNames, Property};
 use super::{ClaimPath, JsonType, Mapper, Places, Source};
 
@@ -37,7 +38,7 @@ impl Mapper {
             Source::Attribute { .. }
                 | Source::Property(_)
                 | Source::Groups { .. }
-                | Source::Organizations { .. }
+                | Source::Organizations(_)
                 | Source::HardcodedClaim(_)
                 | Source::SessionNote(_)
                 | Source::RealmRoles { .. }
@@ -61,8 +62,7 @@ impl Mapper {
         let mut compiled: Vec<_> = mappers.filter_map(Self::compile).collect();
         compiled.sort_by_key(|mapper| mapper.priority);
         // Groups are told where organizations are, or not at all.
-        let organizations =
-            compiled.iter().find(|mapper| matches!(mapper.source, Source::Organizations { .. }));
+        let organizations = compiled.iter().find(|mapper| matches!(mapper.source, Source::Organizations(_)));
         let place = organizations.map(|mapper| mapper.claim.clone());
         compiled.retain_mut(|mapper| match (&mapper.source, &place) {
             (Source::OrganizationGroups { .. }, Some(place)) => {
@@ -91,10 +91,7 @@ fn source(mapper: &ProtocolMapper) -> Option<Source> {
         "oidc-full-name-mapper" => Source::FullName,
         "oidc-address-mapper" => Source::Address(AddressNames::read_config(mapper)),
         "oidc-group-membership-mapper" => Source::Groups { full_path: mapper.is_config("full.path") },
-        "oidc-organization-membership-mapper" => Source::Organizations {
-            ids: mapper.is_config("addOrganizationId"),
-            attributes: mapper.is_config("addOrganizationAttributes"),
-        },
+        "oidc-organization-membership-mapper" => Source::Organizations(Details::read_config(mapper)),
         "oidc-organization-group-membership-mapper" => {
             Source::OrganizationGroups { roles: mapper.is_config("addGroupRoleMappings") }
         }

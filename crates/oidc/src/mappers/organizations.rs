@@ -1,23 +1,65 @@
 //! What tokens say of a user's organizations, and of the groups that he is in there.
 
 use keyraft_core::{RealmView, UserRecord, organizations};
-use keyraft_model::{Group, Organization, Role};
+use keyraft_model::{Group, Organization, ProtocolMapper, Role};
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use super::{Mapper, Source};
 use crate::tokens::TokenContext;
 
-/// Organizations by their aliases, each with its attributes and id where they are wanted.
-pub(super) fn described<'a>(his: &[&'a Organization], ids: bool, attributes: bool) -> Option<Claim<'a>> {
+/// What the organization membership mapper says about each organization.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a separate option of the mapper")]
+pub(super) struct Details {
+    /// Whether the claim is an object keyed by alias. Otherwise it holds only aliases, and the other fields do not apply.
+    pub(super) as_objects: bool,
+    id: bool,
+    attributes: bool,
+    domain: bool,
+}
+
+impl Details {
+    pub(super) fn read_config(mapper: &ProtocolMapper) -> Self {
+        let (id, attributes) =
+            (mapper.is_config("addOrganizationId"), mapper.is_config("addOrganizationAttributes"));
+        let is_single = mapper.config("multivalued").is_some() && !mapper.is_config("multivalued");
+        let as_objects = !is_single && (id || attributes || mapper.config("jsonType.label") == Some("JSON"));
+        Self { as_objects, id, attributes, domain: mapper.is_config("addOrganizationDomain") }
+    }
+}
+
+/// The most specific of an organization's domains that an email address belongs to.
+fn matching_domain<'a>(organization: &'a Organization, email: &str) -> Option<&'a str> {
+    let host = email.rsplit_once('@')?.1.to_lowercase();
+    let matches = |domain: &&str| {
+        let domain = domain.to_lowercase();
+        match domain.strip_prefix("*.") {
+            Some(base) => host.strip_suffix(base).is_some_and(|rest| rest.is_empty() || rest.ends_with('.')),
+            None => domain == host,
+        }
+    };
+    let domains = organization.domains.iter().map(|domain| domain.name.as_str());
+    domains.filter(matches).max_by_key(|domain| domain.split('.').count())
+}
+
+/// Organizations by their aliases, each with the configured details. `email` is the user's email address.
+pub(super) fn described<'a>(
+    his: &[&'a Organization],
+    details: Details,
+    email: Option<&str>,
+) -> Option<Claim<'a>> {
     let mut all = Object::default();
     for one in his {
         let mut members = Object::default();
-        for (name, values) in one.attributes.iter().filter(|_| attributes) {
+        for (name, values) in one.attributes.iter().filter(|_| details.attributes) {
             let values = values.iter().map(|value| Claim::Text(value.as_str().into()));
             members.put(name.as_str(), Claim::List(values.collect()));
         }
-        if ids {
+        if details.id {
             members.put("id", Claim::Text(one.id.as_str().into()));
+        }
+        if let Some(domain) = email.filter(|_| details.domain).and_then(|email| matching_domain(one, email)) {
+            members.put("domain", Claim::Text(domain.into()));
         }
         all.put(one.alias.as_str(), Claim::Object(members));
     }

@@ -1,8 +1,10 @@
 //! `auth-flow-enforcer`: selects the browser flow of an authorization request.
 
+use keyraft_model::Realm;
+
 use super::{Executor, Row};
 use crate::{
-    client_policies::{Context, Effects, Event, Violation, violation::Verdict},
+    client_policies::{Context, Effects, Event, Violation, stored, violation::Verdict},
     support::Support,
 };
 
@@ -15,6 +17,15 @@ pub(super) const PROVIDER: Row = Row {
         Ok(Box::new(AuthFlow { alias: config.text("auth-flow-alias")?, has_level }))
     },
 };
+
+/// The aliases of the flows that any profile of the realm selects.
+pub fn selected_flows(realm: &Realm) -> Vec<String> {
+    let profiles = stored::profiles(realm.rest.get("clientProfiles")).unwrap_or_default();
+    let executors = profiles.into_iter().flat_map(|profile| profile.executors.unwrap_or_default());
+    let configs =
+        executors.filter(|executor| executor.id == PROVIDER.id).filter_map(|executor| executor.configuration);
+    configs.filter_map(|config| Some(config.get("auth-flow-alias")?.as_str()?.to_owned())).collect()
+}
 
 #[derive(Debug)]
 struct AuthFlow {

@@ -1,0 +1,75 @@
+//! Reports identity providers, directories, key providers and event listeners that are not built.
+
+use keyraft_crypto::keys::KeyMaterial;
+use keyraft_model::component::KEY_PROVIDER;
+
+use super::few;
+use crate::{federation, image::RealmImage};
+
+/// The effect of a federation provider that is not built.
+const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
+
+/// The one listener that is built: it writes events to the log.
+const LISTENER: &str = "jboss-logging";
+
+pub(super) fn providers(image: &RealmImage, unbuilt: &mut Vec<String>) {
+    for broker in
+        image.parts.realm.rest.get("identityProviders").and_then(|list| list.as_array()).into_iter().flatten()
+    {
+        let alias = broker["alias"].as_str().unwrap_or_default();
+        unbuilt.push(format!("identity provider {alias:?}: signing in through others is not built"));
+    }
+    if let Some(old) = image.parts.realm.rest.get("userFederationProviders").and_then(|list| list.as_array())
+    {
+        unbuilt.extend(old.iter().map(|provider| {
+            let name = provider["displayName"].as_str().unwrap_or_default();
+            format!("user federation {name:?} is not built; {DIRECTORY}")
+        }));
+    }
+    for component in &image.parts.components {
+        if component.provider_type.ends_with(".UserStorageProvider") {
+            let name = component.name.as_deref().unwrap_or_default();
+            unbuilt.push(format!(
+                "user federation {name:?} ({}) is not built; {DIRECTORY}",
+                component.provider_id
+            ));
+        }
+    }
+}
+
+/// Users who are linked to a federation provider, by what happens when they sign in.
+pub(super) fn linked_users(image: &RealmImage, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
+    let (mut local, mut refused) = (Vec::new(), Vec::new());
+    for entry in &image.users {
+        let Some(link) = federation::link(&entry.user) else { continue };
+        let provider = federation::provider_in(&image.parts.realm, &image.parts.components, link);
+        if !provider.is_some_and(|provider| provider.enabled) {
+            refused.push(entry.user.username.clone());
+        } else if entry.credentials.iter().any(|credential| credential.kind == "password") {
+            local.push(entry.user.username.clone());
+        }
+    }
+    if !refused.is_empty() {
+        let names = few(&refused);
+        unbuilt
+            .push(format!("user federation: {names} cannot sign in; their provider is disabled or missing"));
+    }
+    if !local.is_empty() {
+        let names = few(&local);
+        ignored.push(format!(
+            "user federation: {names} sign in with the password stored here, even if the directory has disabled them"
+        ));
+    }
+}
+
+pub(super) fn keys_and_listeners(image: &RealmImage, ignored: &mut Vec<String>) {
+    for key in image.parts.components.iter().filter(|component| component.provider_type == KEY_PROVIDER) {
+        if !matches!(KeyMaterial::from_component(|name| key.config(name)), Ok(Some(_))) {
+            let (name, kind) = (key.name.as_deref().unwrap_or_default(), &key.provider_id);
+            ignored.push(format!("key provider {name:?} ({kind}): its key cannot be read; other keys sign"));
+        }
+    }
+    for listener in image.parts.realm.events_listeners.iter().filter(|name| *name != LISTENER) {
+        ignored.push(format!("eventsListeners: {listener:?} is not built; it hears of no event"));
+    }
+}

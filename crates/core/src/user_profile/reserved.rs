@@ -1,0 +1,42 @@
+//! Attribute names that belong to the server. They match in any letter case, because some stores and applications
+//! ignore it.
+
+use super::ROOT;
+
+/// Attributes that a directory owns, or that administrators set through fields of the user.
+const READ_ONLY: [&str; 10] = [
+    "kerberos_principal",
+    "ldap_id",
+    "ldap_entry_dn",
+    "created_timestamp",
+    "createtimestamp",
+    "modifytimestamp",
+    "usercertificate",
+    "enabled",
+    "email_verified",
+    "disabledreason",
+];
+
+/// Whether neither an administrator nor a user may change this unmanaged attribute.
+pub(super) fn is_read_only(name: &str) -> bool {
+    let name = fold(name);
+    READ_ONLY.contains(&name.as_str()) || name.starts_with("saml.persistent.name.id.for.")
+}
+
+/// Whether a user's change to this attribute is an error, even if the profile permits it.
+pub(super) fn is_reserved(name: &str) -> bool {
+    is_read_only(name) || fold(name) == "kc.email.pending"
+}
+
+/// Whether a user's change to this unmanaged attribute is dropped: it is server state or imitates a field of the user.
+pub(super) fn is_internal(name: &str) -> bool {
+    let name = fold(name);
+    matches!(name.as_str(), "terms_and_conditions" | "is_temporary_admin" | "emailverified")
+        || name.starts_with("kc.")
+        || ROOT.iter().any(|root| root.eq_ignore_ascii_case(&name))
+}
+
+/// Converts to upper case first, which also maps letters such as `ſ` to ASCII.
+fn fold(name: &str) -> String {
+    name.to_uppercase().to_lowercase()
+}

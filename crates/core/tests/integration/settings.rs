@@ -1,0 +1,198 @@
+//! No setting that Keycloak defines is accepted and then ignored, and the import report says what happens to each.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use keyraft_core::{
+    protection,
+    required_actions::Action,
+    settings::{
+        Provider, Settings, client, mappers::MAPPERS, realm, registration_policies::POLICIES,
+        required_actions::ACTIONS, validators::VALIDATORS,
+    },
+    support::Support,
+};
+use keyraft_model::Client;
+use serde_json::{Value, json};
+
+use crate::exports::House;
+
+const KEYCLOAK_PROVIDERS: &str = include_str!("../../../../tests/fixtures/keycloak-providers.json");
+const KEYCLOAK_SETTINGS: &str = include_str!("../../../../tests/fixtures/keycloak-settings.json");
+
+/// Each registry with its name in the fixture and the source that runs it, below `crates/`.
+const PROVIDERS: [(&str, &[Provider], &[&str]); 4] = [
+    ("validators", VALIDATORS, &["core/src/user_profile"]),
+    ("mappers", MAPPERS, &["oidc/src/mappers", "core/src/mappers/pairwise.rs"]),
+    ("requiredActions", ACTIONS, &["core/src/required_actions.rs", "login/src"]),
+    ("clientRegistrationPolicies", POLICIES, &["admin/src/registration"]),
+];
+const SETTINGS: [(&str, &[Settings]); 3] = [
+    ("realmFields", realm::FIELDS),
+    ("realmAttributes", realm::ATTRIBUTES),
+    ("clientAttributes", client::ATTRIBUTES),
+];
+
+/// Prefixes of names that the code assembles, and the text that does it.
+const ASSEMBLED: [(&str, &str); 4] = [
+    ("exclude.", ".from.auth.response"),
+    ("actionTokenGeneratedByUserLifespan.", "actionTokenGeneratedByUserLifespan.{"),
+    ("user.attribute.", "user.attribute.{"),
+    ("usermodel.", "RoleMapping."),
+];
+
+fn names(list: &Value) -> impl Iterator<Item = &str> {
+    list.as_array().expect("a list").iter().map(|name| name.as_str().expect("a string"))
+}
+
+#[test]
+fn settings_of_every_keycloak_provider_are_declared() {
+    let keycloak: Value = serde_json::from_str(KEYCLOAK_PROVIDERS).expect("JSON");
+    for (kind, registry, _) in PROVIDERS {
+        for (id, keys) in keycloak[kind].as_object().expect("providers by id") {
+            let provider =
+                Provider::find(registry, id).unwrap_or_else(|| panic!("{kind}: {id} is undeclared"));
+            for key in names(keys) {
+                assert!(provider.key(key).is_some(), "{kind}: {key} of {id} is undeclared");
+            }
+        }
+    }
+}
+
+#[test]
+fn settings_of_realms_and_clients_are_each_declared_once() {
+    let keycloak: BTreeMap<String, Value> = serde_json::from_str(KEYCLOAK_SETTINGS).expect("JSON");
+    for (kind, registry) in SETTINGS {
+        let mut declared: Vec<_> = registry.iter().flat_map(|group| group.names).copied().collect();
+        declared.sort_unstable();
+        assert_eq!(declared, names(&keycloak[kind]).collect::<Vec<_>>(), "{kind}");
+    }
+}
+
+#[test]
+fn settings_registries_agree_with_the_code_that_refuses() {
+    for provider in ACTIONS {
+        assert_eq!(provider.support == Support::Run, Action::parse(provider.id).is_some(), "{}", provider.id);
+    }
+    let all = client::ATTRIBUTES.iter().flat_map(|group| group.names);
+    let attributes = all.map(|name| ((*name).to_owned(), "true".to_owned())).collect();
+    for (_, name) in protection::unbuilt(&Client { attributes, ..Client::default() }) {
+        let support = Settings::find(client::ATTRIBUTES, name).map(|group| group.support);
+        assert_eq!(support, Some(Support::Refuses), "{name}");
+    }
+}
+
+/// The code at or below a path, without tests, comments, the registries and the import report.
+fn source(path: &Path) -> String {
+    let name = path.to_string_lossy().into_owned();
+    let name = name.rsplit("/../").next().unwrap_or_default();
+    let is_registry = name.starts_with("core/src/settings/") && !name.ends_with("aliases.rs");
+    if is_registry || ["tests", "fixture", "import/report"].iter().any(|part| name.contains(part)) {
+        return String::new();
+    }
+    if path.is_dir() {
+        let entries = fs::read_dir(path).expect("readable");
+        return entries.map(|entry| source(&entry.expect("readable").path())).collect();
+    }
+    if path.extension().is_none_or(|extension| extension != "rs") {
+        return String::new();
+    }
+    let text = fs::read_to_string(path).expect("readable");
+    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    code.split_inclusive('\n').filter(|line| !line.trim_start().starts_with("//")).collect()
+}
+
+fn sources(paths: &[&str]) -> String {
+    let crates = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");
+    paths.iter().map(|path| source(&crates.join(path))).collect()
+}
+
+/// Whether the code has the name as a string, or reads a field of that name.
+fn is_read(code: &str, name: &str) -> bool {
+    let mut field = String::from(".");
+    for letter in name.chars() {
+        field.extend(letter.is_ascii_uppercase().then_some('_'));
+        field.push(letter.to_ascii_lowercase());
+    }
+    code.contains(&format!("\"{name}\""))
+        || (field.contains('_') && code.contains(&field))
+        || ASSEMBLED.iter().any(|(prefix, text)| name.starts_with(prefix) && code.contains(text))
+}
+
+#[test]
+fn settings_that_are_declared_to_run_occur_in_the_source() {
+    let mut missing = Vec::new();
+    for (_, registry, paths) in PROVIDERS {
+        let code = sources(paths);
+        for provider in registry.iter().filter(|provider| provider.support == Support::Run) {
+            let keys =
+                provider.keys.iter().copied().flatten().filter(|(_, support)| *support == Support::Run);
+            missing
+                .extend(keys.map(|(key, _)| *key).chain([provider.id]).filter(|name| !is_read(&code, name)));
+        }
+    }
+    let code = sources(&["core/src", "oidc/src", "login/src", "web/src", "model/src"]);
+    let running =
+        SETTINGS.iter().flat_map(|(_, registry)| *registry).filter(|group| group.support == Support::Run);
+    missing.extend(running.flat_map(|group| group.names).filter(|name| !is_read(&code, name)));
+
+    assert!(missing.is_empty(), "{missing:?}");
+}
+
+#[tokio::test]
+async fn settings_of_stock_realms_are_not_reported() {
+    let house = House::open().await;
+    let mut master: Value =
+        serde_json::from_str(include_str!("../../../../tests/fixtures/fresh-master-export.json"))
+            .expect("JSON");
+    master["realm"] = json!("former-master");
+    let demo = serde_json::from_str(include_str!("../../../../tests/fixtures/fresh-demo-export.json"));
+
+    for realm in [master, demo.expect("JSON")] {
+        let report = house.import(realm).await;
+
+        assert!(report.unbuilt.is_empty() && report.ignored.is_empty() && report.kept.is_empty(), "{report}");
+    }
+}
+
+#[tokio::test]
+async fn settings_that_do_not_run_are_reported_with_their_effect() {
+    let profile =
+        json!({"attributes": [{"name": "username"}, {"name": "iban", "validations": {"acme-iban": null}}]});
+    let mapper = |kind: &str| json!({"name": kind, "protocol": "openid-connect", "protocolMapper": kind});
+    let realm = json!({
+        "realm": "r", "loginTheme": "acme", "accountTheme": "keycloak.v3", "failureFactor": 5,
+        "attributes": {"cibaInterval": "9", "cibaExpiresIn": "120", "failureFactor": "7"},
+        "requiredActions": [
+            {"alias": "CONFIGURE_TOTP", "enabled": true, "config": {"add-recovery-codes": "true"}},
+            {"alias": "acme-on", "enabled": true}, {"alias": "acme-off", "enabled": false}],
+        "components": {
+            "org.keycloak.userprofile.UserProfileProvider": [
+                {"providerId": "declarative-user-profile", "config": {"kc.user.profile.config": [profile.to_string()]}}],
+            "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy": [
+                {"name": "p", "providerId": "acme-policy", "subType": "anonymous"}]},
+        "clients": [{"clientId": "c", "protocolMappers": [mapper("oidc-amr-mapper"), mapper("acme-mapper")],
+            "attributes": {"client.secret.rotated": "hunter2", "logoUri": "https://c.example/logo",
+                           "oidc.ciba.grant.enabled": "false"}}]
+    });
+
+    let report = House::open().await.import(realm).await;
+
+    let refused = ["client.secret.rotated", "acme-on", "acme-policy", "acme-iban", "acme-mapper"];
+    let ignored = [
+        "logoUri of \"c\": pages show no client logo",
+        "add-recovery-codes: users get no recovery codes",
+        "(oidc-amr-mapper): the amr claim",
+        "setting loginTheme: pages",
+        "attribute cibaInterval: applies only",
+        "failureFactor: it contradicts",
+    ];
+    for (lines, parts) in [(&report.unbuilt, &refused[..]), (&report.ignored, &ignored[..])] {
+        assert_eq!(lines.len(), parts.len(), "{report}");
+        assert!(lines.iter().zip(parts).all(|(line, part)| line.contains(part)), "{report}");
+    }
+    assert!(!report.to_string().contains("hunter2"), "{report}");
+}

@@ -1,0 +1,182 @@
+//! Settings of realms, clients, mappers and required actions take effect or refuse by name.
+
+use anyhow::Result;
+use http::Method;
+use keyraft_harness::{Agent, Answer, Mailbox};
+use serde_json::{Value, json};
+
+use crate::{
+    device::television,
+    keyraft,
+    login::try_password,
+    shop::{REDIRECT, Shop, claims, parameter, reply},
+};
+
+/// Signs in as `alice` and returns what follows the password.
+pub(crate) async fn sign_in(agent: &mut Agent, shop: &Shop<'_>, password: &str) -> Result<Answer> {
+    let page = agent.open(&shop.authorize(&[])?).await?;
+    try_password(agent, &page, "alice", password).await
+}
+
+#[tokio::test]
+async fn settings_given_as_realm_attributes_set_their_fields() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let attributes = json!({ "bruteForceProtected": "true", "failureFactor": "3" });
+    let realm = keyraft.realm("aliases", json!({ "attributes": attributes })).await?;
+    let imported = keyraft.read(&realm.path("")).await?;
+
+    realm.change(json!({ "failureFactor": 2 })).await?;
+    let mut attributes = keyraft.read(&realm.path("")).await?["attributes"].take();
+    attributes["permanentLockout"] = json!("true");
+    attributes["_browser_header.xFrameOptions"] = json!("DENY");
+    realm.change(json!({ "attributes": attributes })).await?;
+
+    let updated = keyraft.read(&realm.path("")).await?;
+    assert_eq!((&imported["bruteForceProtected"], &imported["failureFactor"]), (&json!(true), &json!(3)));
+    assert_eq!((&updated["permanentLockout"], &updated["failureFactor"]), (&json!(true), &json!(2)));
+    assert_eq!(updated["browserSecurityHeaders"]["xFrameOptions"], "DENY");
+    Ok(())
+}
+
+#[tokio::test]
+async fn settings_with_an_incomplete_role_name_mapper_refuse_the_tokens_that_it_applies_to() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let mapper = json!({ "name": "narrow", "protocol": "openid-connect", "protocolMapper": "oidc-role-name-mapper", "config": { "role": "admin" } });
+    let scope = json!({ "name": "narrowed", "protocol": "openid-connect", "protocolMappers": [mapper] });
+    let realm = keyraft.realm("scripted", json!({ "clientScopes": [scope] })).await?;
+    let shop = Shop::open_with(&realm, "shop", json!({ "optionalClientScopes": ["narrowed"] })).await?;
+
+    let without = shop.token(&[("grant_type", "client_credentials")]).await?;
+    let with = shop.token(&[("grant_type", "client_credentials"), ("scope", "narrowed")]).await?;
+    let sent_back = Agent::new(&keyraft).open(&shop.authorize(&[("scope", "narrowed")])?).await?;
+
+    assert_eq!((without.status, with.status), (200, 400));
+    assert!(with.text("error_description")?.contains("oidc-role-name-mapper"), "{}", with.body);
+    assert!(parameter(&sent_back.url, "error_description")?.contains("oidc-role-name-mapper"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn settings_set_the_cooldown_of_verification_emails() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let action = json!({
+        "alias": "VERIFY_EMAIL", "name": "Verify Email", "providerId": "VERIFY_EMAIL", "enabled": true,
+        "config": { "emailResendCooldownSeconds": "900" },
+    });
+    let settings =
+        json!({ "smtpServer": mailbox.settings(), "verifyEmail": true, "requiredActions": [action] });
+    let realm = keyraft.realm("cooldown", settings).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with("alice", json!({ "emailVerified": false })).await?;
+    let mut agent = Agent::new(&keyraft);
+
+    let page = sign_in(&mut agent, &shop, &alice.password).await?;
+    let again = agent.send(&page.form()?).await?;
+
+    assert!((600..=900).any(|secs| again.body.contains(&format!("{secs} seconds"))), "{}", again.body);
+    Ok(())
+}
+
+#[tokio::test]
+async fn settings_shorten_the_device_verification_uri() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let attributes = json!({ "shortVerificationUri": "https://tv.example/go" });
+    let realm = keyraft.realm("short", json!({ "attributes": attributes })).await?;
+
+    let codes = television(&realm, "600").await?.post("auth/device", &[("scope", "openid")]).await?;
+
+    assert_eq!(codes.text("verification_uri")?, "https://tv.example/go");
+    assert!(codes.text("verification_uri_complete")?.starts_with("https://tv.example/go?user_code="));
+    Ok(())
+}
+
+#[tokio::test]
+async fn settings_of_the_organization_mapper_choose_its_details() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("domains", json!({ "organizationsEnabled": true })).await?;
+    let alice = realm.person("alice").await?;
+    let acme = realm
+        .create("/organizations", json!({ "name": "acme", "domains": [{ "name": "example.com" }] }))
+        .await?;
+    let members = realm.path(&format!("/organizations/{acme}/members"));
+    keyraft.admin(Method::POST, &members, Some(json!(alice.id))).await?;
+    let mapper = |claim: &str, multivalued: &str, kind: &str, detail: &str| {
+        json!({
+            "name": claim, "protocol": "openid-connect", "protocolMapper": "oidc-organization-membership-mapper",
+            "config": {
+                "claim.name": claim, "access.token.claim": "true", "multivalued": multivalued, "jsonType.label": kind,
+                detail: "true",
+            },
+        })
+    };
+    let mappers = [
+        mapper("all", "true", "JSON", "addOrganizationDomain"),
+        mapper("one", "false", "String", "addOrganizationId"),
+    ];
+    let shop = Shop::open_with(&realm, "shop", json!({ "protocolMappers": mappers })).await?;
+
+    let login = [("grant_type", "password"), ("username", "alice"), ("password", &alice.password)];
+    let tokens = shop.token(&[&login[..], &[("scope", "organization")]].concat()).await?;
+
+    let claims = claims(tokens.text("access_token")?)?;
+    assert_eq!(
+        (&claims["all"], &claims["one"]),
+        (&json!({ "acme": { "domain": "example.com" } }), &json!("acme"))
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn settings_of_registration_policies_are_true_in_any_letter_case() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("hosts", json!({})).await?;
+    let components = keyraft.read(&realm.path("/components?name=Trusted%20Hosts")).await?;
+    let mut policy = components[0].clone();
+    policy["config"]["host-sending-registration-request-must-match"] = json!(["True"]);
+    let path = realm.path(&format!("/components/{}", policy["id"].as_str().unwrap_or_default()));
+    keyraft.admin(Method::PUT, &path, Some(policy)).await?;
+
+    let request = keyraft.http().post(format!("{}/clients-registrations/default", realm.issuer()));
+    let refused = reply(request.json(&json!({ "clientId": "stranger" }))).await?;
+
+    assert_eq!(refused.refusal(), (403, "insufficient_scope"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn settings_with_invalid_client_urls_are_not_imported() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let import = async |name: &str, mut client: Value| {
+        client["clientId"] = json!("app");
+        keyraft.realm(name, json!({ "clients": [client] })).await.map(drop)
+    };
+
+    for (client, message) in [
+        (
+            json!({ "attributes": { "policyUri": "javascript:alert(1)" } }),
+            "Policy URL uses an illegal scheme",
+        ),
+        (json!({ "attributes": { "tosUri": "javascript:`${X}`" } }), "service URL uses an illegal scheme"),
+        (json!({ "redirectUris": ["https://app.example/#x"] }), "must not contain an URL fragment"),
+    ] {
+        let error = import("invalid", client).await.expect_err("refused").to_string();
+        assert!(error.contains("400") && error.contains(message), "{error}");
+    }
+    import("valid", json!({ "redirectUris": [REDIRECT] })).await
+}
+
+#[tokio::test]
+async fn settings_link_only_web_urls_on_the_consent_page() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("links", json!({})).await?;
+    let attributes =
+        json!({ "policyUri": "ftp://app.example/policy", "tosUri": "https://app.example/terms" });
+    let shop =
+        Shop::open_with(&realm, "shop", json!({ "consentRequired": true, "attributes": attributes })).await?;
+    let alice = realm.person("alice").await?;
+
+    let page = sign_in(&mut Agent::new(&keyraft), &shop, &alice.password).await?;
+
+    assert!(page.body.contains("https://app.example/terms") && !page.body.contains("ftp:"), "{}", page.body);
+    Ok(())
+}
