@@ -54,7 +54,8 @@ def record(url: str, folder: Path, bindings: list[str], limit: int | None, mail:
     def work(binding: str, batch: list[tuple[int, str]]) -> list[RecordedTree]:
         return record_batch(Realm(connect(url), mail, binding, dict(batch)), dict(batch))
 
-    trees = {name: list(itertools.islice(generator.trees(name), limit or BINDINGS[name].tree_count)) for name in bindings}
+    counts = {name: limit or BINDINGS[name].tree_count for name in bindings}
+    trees = {name: list(itertools.islice(generator.trees(name), count)) for name, count in counts.items()}
     recorded: dict[str, list[RecordedTree]] = {name: [] for name in bindings}
     folder.mkdir(parents=True, exist_ok=True)
     for binding, batch in in_batches(trees, work):

@@ -79,16 +79,18 @@ class Login:
             return token_request(self.realm, self.tree, grant, self.steps, self.actions)
         if "/required-action" in page.action:
             return self.required_action(page)
+        if page.says("Your account has been updated"):
+            return self.ended("updated")
         sent_mail = page.says("You should receive an email shortly")
-        number = self.tree.numbers.get(page.execution)
+        # Keycloak's layout can put "try another way" on an error page too. The run still ends there.
+        is_error = page.response.status >= 400 and list(page.fields) == ["tryAnotherWay"]
+        number = None if is_error else self.tree.numbers.get(page.execution)
         if (sent_mail or number is not None) and len(self.steps) >= MAX_PAGES:
             return self.ended("stopped")
         if sent_mail:
             return self.follow_link()
         if number is not None:
             return self.execution_page(page, number)
-        if page.says("Your account has been updated"):
-            return self.ended("updated")
         if page.response.status < 300:
             raise ServerError(f"unknown page at {page.response.url}: {page.texts}")
         return failure(page.response, self.steps, self.actions)
