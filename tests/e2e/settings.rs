@@ -129,12 +129,12 @@ async fn settings_of_the_organization_mapper_choose_its_details() -> Result<()> 
 #[tokio::test]
 async fn settings_of_registration_policies_are_true_in_any_letter_case() -> Result<()> {
     let keyraft = keyraft().await?;
-    let realm = keyraft.realm("hosts", json!({})).await?;
-    let components = keyraft.read(&realm.path("/components?name=Trusted%20Hosts")).await?;
-    let mut policy = components[0].clone();
-    policy["config"]["host-sending-registration-request-must-match"] = json!(["True"]);
-    let path = realm.path(&format!("/components/{}", policy["id"].as_str().unwrap_or_default()));
-    keyraft.admin(Method::PUT, &path, Some(policy)).await?;
+    let policy = json!({
+        "name": "Trusted Hosts", "providerId": "trusted-hosts", "subType": "anonymous",
+        "config": { "host-sending-registration-request-must-match": ["True"], "client-uris-must-match": ["true"] },
+    });
+    let kind = "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy";
+    let realm = keyraft.realm("hosts", json!({ "components": { kind: [policy] } })).await?;
 
     let request = keyraft.http().post(format!("{}/clients-registrations/default", realm.issuer()));
     let refused = reply(request.json(&json!({ "clientId": "stranger" }))).await?;

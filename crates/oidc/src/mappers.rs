@@ -169,8 +169,7 @@ impl Mapper {
             }
             Source::Organizations(details) => {
                 let his = context.scopes.organizations(context.realm, record);
-                let as_objects = details.as_objects;
-                let claim = if as_objects {
+                let claim = if details.as_objects {
                     organizations::described(&his, *details, record.user.email.as_deref())
                 } else {
                     let mut aliases = his.iter().map(|one| Claim::Text(one.alias.as_str().into()));

@@ -54,8 +54,9 @@ enum UserinfoError {
     NotInOrganization,
     #[error("Invalid origin")]
     Origin(#[from] ForeignOrigin),
-    #[error(transparent)]
-    Policy(#[from] Violation),
+    /// A client policy refuses the client of this `client_id`.
+    #[error("{0}")]
+    Policy(Violation, String),
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
 }
@@ -87,7 +88,9 @@ impl UserinfoError {
                 | Dead::UserDisabled
                 | Dead::NoSession,
             ) => (StatusCode::UNAUTHORIZED, Some(invalid())),
-            Self::Policy(violation) => (StatusCode::BAD_REQUEST, Some((violation.error, self.to_string()))),
+            Self::Policy(violation, _) => {
+                (StatusCode::BAD_REQUEST, Some((violation.error, self.to_string())))
+            }
             Self::NotOpenId => (StatusCode::FORBIDDEN, Some(("insufficient_scope", self.to_string()))),
             Self::Ambiguous => {
                 let body = r#"{"error":"HTTP 401 Unauthorized"}"#;
@@ -155,15 +158,17 @@ async fn respond(oidc: &Oidc, asked: &Asked, method: &Method, in_form: InForm<'_
             let event = || {
                 let word = match &error {
                     UserinfoError::Dead(Dead::NoSession) => "user_session_not_found",
-                    UserinfoError::Policy(violation) => violation.error,
+                    UserinfoError::Policy(violation, _) => violation.error,
                     _ => "invalid_token",
                 };
                 let reason = error.to_string();
                 let mut details = details([BY_TOKEN, ("reason", reason.as_str())]);
-                if let UserinfoError::Policy(violation) = &error {
+                let mut client_id = None;
+                if let UserinfoError::Policy(violation, client) = &error {
                     details.extend(violation.details());
+                    client_id = Some(client.as_str());
                 }
-                Event { error: Some(word.to_owned()), details, ..event(asked, "", None) }
+                Event { error: Some(word.to_owned()), details, ..event(asked, "", client_id) }
             };
             oidc.core.events.passed(&asked.realm.realm, "USER_INFO_REQUEST_ERROR", event);
             no_store(error.respond(asked, &cors))
@@ -213,7 +218,8 @@ async fn answer(
     // The token's `scope` leaves out hidden scopes, which conditions may name.
     let held = live.session.as_ref().and_then(|session| session.clients.get(&live.client.client.id));
     PolicyCheck::new(asked, &live.client.client, &Params::default())
-        .run(client_policies::Event::Userinfo, Some(held.map_or(granted, |held| &held.scope)))?;
+        .run(client_policies::Event::Userinfo, Some(held.map_or(granted, |held| &held.scope)))
+        .map_err(|violation| UserinfoError::Policy(violation, live.client.client.client_id.clone()))?;
     // An answer that was to be encrypted is not given in clear to a token from before that setting.
     protection::check_setting(&live.client, Protected::Userinfo).map_err(UserinfoError::Unprotected)?;
     let scopes = GrantedScopes::of(&asked.realm, &live.client, Some(granted));

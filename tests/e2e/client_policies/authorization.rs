@@ -209,6 +209,8 @@ async fn client_policy_auth_flow_enforcer_selects_the_browser_flow() -> Result<(
     shop.code(&mut agent, &alice).await?;
     let signed_in = agent.sign_in_to(&shop.authorize(&[("scope", "phone")])?, &alice).await?;
 
-    assert_eq!((denied.status, signed_in.status), (401, 401), "{}", denied.body);
+    for page in [denied, signed_in] {
+        assert!(page.status >= 400 && page.body.contains("Access denied"), "{page:?}");
+    }
     Ok(())
 }

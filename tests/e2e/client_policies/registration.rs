@@ -13,8 +13,10 @@ use crate::{keyraft, shop::Shop};
 async fn client_policy_executors_refuse_or_auto_configure_a_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-configure", json!({})).await?;
-    let lax =
-        json!({ "implicitFlowEnabled": true, "directAccessGrantsEnabled": true, "fullScopeAllowed": true });
+    let lax = json!({
+        "implicitFlowEnabled": true, "directAccessGrantsEnabled": true, "fullScopeAllowed": true,
+        "consentRequired": false,
+    });
     let (metadata, registration) = ("400 invalid_client_metadata", "400 invalid_registration");
 
     for (executor, error, pointer, value) in [

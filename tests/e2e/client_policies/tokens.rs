@@ -6,7 +6,7 @@ use aws_lc_rs::{
     signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _},
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use keyraft_harness::{Agent, Realm};
+use keyraft_harness::{Agent, Answer, Person, Realm};
 use serde_json::{Value, json};
 
 use super::{
@@ -14,12 +14,22 @@ use super::{
     enforce, enforce_if, now, outcome, password, public_client, set_policy,
 };
 use crate::{
-    device::{begin, enter, poll, television},
+    device::{begin, poll, television},
     exchange::{exchange, service},
     keyraft,
     possession::Holder,
     shop::{REDIRECT, Reply, Shop, claims, parameter, reply},
 };
+
+async fn sign_in_and_consent(realm: &Realm<'_>, url: &str, user: &Person) -> Result<Answer> {
+    let mut agent = Agent::new(realm.keyraft());
+    let mut login = agent.open(url).await?.form()?;
+    login.fill("username", &user.name);
+    login.fill("password", &user.password);
+    let mut consent = agent.send(&login).await?.form()?;
+    consent.fields.retain(|(name, _)| name != "cancel");
+    agent.send(&consent).await
+}
 
 #[tokio::test]
 async fn client_policy_reject_request_applies_at_every_endpoint_and_emits_events() -> Result<()> {
@@ -44,10 +54,12 @@ async fn client_policy_reject_request_applies_at_every_endpoint_and_emits_events
     let alice = realm.person("alice").await?;
     let tokens = password(&shop, &alice, "openid").await?;
     let (access, refresh) = (tokens.text("access_token")?, tokens.text("refresh_token")?);
-    let mut agent = Agent::new(&keyraft);
-    let code = shop.code(&mut agent, &alice).await?;
-    let (device_code, user_code) = begin(&device, &[]).await?;
-    enter(&mut agent, &device, &user_code, &alice, "accept").await?;
+    let (device_code, user_code) = begin(&device, &[("scope", "openid")]).await?;
+    let page =
+        sign_in_and_consent(&realm, &format!("{}/device?user_code={user_code}", realm.issuer()), &alice)
+            .await?;
+    assert!(page.url.path().ends_with("/device/status"), "{page:?}");
+    let code = shop.code(&mut Agent::new(&keyraft), &alice).await?;
     enforce(&realm, "reject-request", json!({})).await?;
 
     let replies = [
@@ -221,7 +233,8 @@ async fn client_policy_dpop_enforcer_requires_proofs() -> Result<()> {
 
     let missing = "400 invalid_dpop_proof: DPoP proof is missing";
     assert_eq!(outcome(&kiosk.refresh(refresh).await?), missing);
-    assert_eq!(kiosk.userinfo(access).await?.status, 400);
+    // Keycloak fails to encode this error code in a challenge.
+    assert_eq!(kiosk.userinfo(access).await?.status, if keyraft.is_own() { 400 } else { 500 });
     assert_eq!(outcome(&kiosk.post("revoke", &[("token", refresh)]).await?), missing);
     assert_eq!(other.post("kiosk", "revoke", &[("token", refresh)]).await?.refusal(), (400, "invalid_token"));
     assert_eq!(outcome(&holder.post("kiosk", "revoke", &[("token", refresh)]).await?), "ok");
@@ -311,15 +324,9 @@ async fn client_policy_fapi_2_dpop_profile_serves_a_conforming_client() -> Resul
     let refused = bank.post("ext/par/request", &realm.endpoint("token"), &request).await?;
     assert_eq!(outcome(&refused), "400 invalid_request: invalid audience in client assertion");
     let pushed = bank.post("ext/par/request", &issuer, &request).await?;
-    let mut agent = Agent::new(&keyraft);
     let url =
         format!("{}?client_id=bank&request_uri={}", realm.endpoint("auth"), pushed.text("request_uri")?);
-    let mut login = agent.open(&url).await?.form()?;
-    login.fill("username", &alice.name);
-    login.fill("password", &alice.password);
-    let mut consent = agent.send(&login).await?.form()?;
-    consent.fields.retain(|(name, _)| name != "cancel");
-    let code = parameter(&agent.send(&consent).await?.url, "code")?;
+    let code = parameter(&sign_in_and_consent(&realm, &url, &alice).await?.url, "code")?;
     let form = [
         ("grant_type", "authorization_code"),
         ("code", &code),

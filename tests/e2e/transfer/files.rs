@@ -65,7 +65,7 @@ fn federated_users_in_files_of_their_own_are_kept_reported_and_exported() -> Res
     let listed = site.run("export --realm shop --dir out")?;
     site.run("import --dir out")?;
 
-    assert!(report.contains("$.federatedUsers"), "{report}");
+    assert!(report.contains("realm setting federatedUsers"), "{report}");
     assert!(listed.contains("shop-federated-users-0.json"), "{listed}");
     assert_eq!(site.export("shop")?["federatedUsers"], people);
     Ok(())

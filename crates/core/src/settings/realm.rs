@@ -190,7 +190,7 @@ pub const FIELDS: &[Settings] = &[
             "webAuthnPolicyPasswordlessPasskeysEnabled",
             "webAuthnPolicyPasswordlessMediation",
         ],
-        Unless(&["keycloak", "not specified", "[\"ES256\"]", "false", "0"]),
+        Unless(&["keycloak", "not specified", "Yes", "[\"ES256\"]", "false", "0"]),
         "applies only to WebAuthn, which is refused",
     ),
     Settings::harmless(

@@ -86,6 +86,7 @@ fn settings_registries_agree_with_the_code_that_refuses() {
 }
 
 /// The code at or below a path, without tests, comments, the registries and the import report.
+#[expect(clippy::disallowed_methods, reason = "a synchronous test has no runtime to block")]
 fn source(path: &Path) -> String {
     let name = path.to_string_lossy().into_owned();
     let name = name.rsplit("/../").next().unwrap_or_default();
@@ -134,7 +135,7 @@ fn settings_that_are_declared_to_run_occur_in_the_source() {
                 .extend(keys.map(|(key, _)| *key).chain([provider.id]).filter(|name| !is_read(&code, name)));
         }
     }
-    let code = sources(&["core/src", "oidc/src", "login/src", "web/src", "model/src"]);
+    let code = sources(&["core/src", "oidc/src", "login/src", "web/src", "model/src", "admin/src/audit.rs"]);
     let running =
         SETTINGS.iter().flat_map(|(_, registry)| *registry).filter(|group| group.support == Support::Run);
     missing.extend(running.flat_map(|group| group.names).filter(|name| !is_read(&code, name)));
@@ -142,16 +143,30 @@ fn settings_that_are_declared_to_run_occur_in_the_source() {
     assert!(missing.is_empty(), "{missing:?}");
 }
 
+/// Removes the ids of a recorded export, which are all the same placeholder.
+fn remove_ids(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|name, _| name != "id" && name != "containerId");
+            fields.values_mut().for_each(remove_ids);
+        }
+        Value::Array(items) => items.iter_mut().for_each(remove_ids),
+        _ => {}
+    }
+}
+
 #[tokio::test]
 async fn settings_of_stock_realms_are_not_reported() {
     let house = House::open().await;
-    let mut master: Value =
-        serde_json::from_str(include_str!("../../../../tests/fixtures/fresh-master-export.json"))
-            .expect("JSON");
-    master["realm"] = json!("former-master");
-    let demo = serde_json::from_str(include_str!("../../../../tests/fixtures/fresh-demo-export.json"));
+    for (name, export) in [
+        ("former-master", include_str!("../../../../tests/fixtures/fresh-master-export.json")),
+        ("demo", include_str!("../../../../tests/fixtures/fresh-demo-export.json")),
+    ] {
+        let mut realm: Value = serde_json::from_str(export).expect("JSON");
+        remove_ids(&mut realm);
+        // The recorded keys and credentials are placeholders too.
+        (realm["realm"], realm["users"], realm["components"]) = (json!(name), json!([]), json!({}));
 
-    for realm in [master, demo.expect("JSON")] {
         let report = house.import(realm).await;
 
         assert!(report.unbuilt.is_empty() && report.ignored.is_empty() && report.kept.is_empty(), "{report}");

@@ -62,7 +62,7 @@ impl Executor for SignatureAlgorithm {
         for name in self.attributes.iter().copied().chain(admin_attribute) {
             match proposal.attribute(name).map(|algorithm| FAPI_ALGORITHMS.contains(&algorithm)) {
                 Some(is_allowed) => {
-                    require(is_allowed, "invalid_request", "not allowed signature algorithm.")?
+                    require(is_allowed, "invalid_request", "not allowed signature algorithm.")?;
                 }
                 None => proposal.set_attribute(name, self.default),
             }

@@ -69,7 +69,7 @@ fn report(
             _ if names.is_empty() => {}
             Support::Harmless(reason) => ignored.push(format!("{kind} {names}: {reason}")),
             Support::Refuses | Support::Run => {
-                unbuilt.push(format!("{kind} {names} is not built; {}", group.effect))
+                unbuilt.push(format!("{kind} {names} is not built; {}", group.effect));
             }
         }
     }
