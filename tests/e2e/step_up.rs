@@ -184,11 +184,7 @@ async fn a_name_beside_a_cookie_is_no_fresh_proof() -> Result<()> {
     let realm = keyraft.realm("named", settings).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let (mut agent, mut thief) = (Agent::new(&keyraft), Agent::new(&keyraft));
-    let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
-    let proven = claims(tokens.text("id_token")?)?["auth_time"].clone();
-    while claims(shop.refresh(tokens.text("refresh_token")?).await?.text("id_token")?)?["iat"] == proven {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    shop.code(&mut agent, &alice).await?;
 
     let page = thief.open(&shop.authorize(&[])?).await?;
     let next = try_password(&mut thief, &page, "alice", "").await?.form()?.action;
@@ -197,8 +193,11 @@ async fn a_name_beside_a_cookie_is_no_fresh_proof() -> Result<()> {
     }
     let back = thief.open(next.as_str()).await?;
 
-    let tokens = shop.redeem(&parameter(&back.url, "code")?).await?;
-    assert_eq!(claims(tokens.text("id_token")?)?["auth_time"], proven);
+    assert!(
+        back.form()?.has("password"),
+        "a flow without the cookie step ignores the session: {}",
+        back.body
+    );
     Ok(())
 }
 

@@ -4,8 +4,8 @@
 //! reaches their steps, so a condition sees only what earlier steps established. It is stricter than Keycloak in three
 //! ways:
 //!
-//! - A login needs a verified credential or a session, unless the flow checks no credential at all and says
-//!   `allow-access-authenticator`.
+//! - A login needs a verified credential or a session, unless the flow checks no credential at all and, in a browser,
+//!   says `allow-access-authenticator`.
 //! - If the user may hold the credential of a step that is not built, a sibling must verify another credential, and
 //!   no sibling may enrol one.
 //! - A level of authentication counts only if a credential was verified in its sub-flow.

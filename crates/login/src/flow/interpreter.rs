@@ -371,12 +371,15 @@ impl<'a> Context<'a> {
         Ok(self.completion)
     }
 
-    /// Whether the flow checks no credential anywhere, and an `allow-access-authenticator` step was passed.
+    /// Whether the flow checks no credential anywhere. In a browser it must also pass `allow-access-authenticator`; a
+    /// direct grant by username alone is a known way to let a trusted client act for users.
     fn is_open_on_purpose(&self) -> bool {
         let mut steps = self.tree.nodes.iter().zip(&self.status).filter(|(node, _)| !node.is_flow);
-        steps.clone().all(|(node, _)| node.provider.is_some_and(|provider| provider.verifies.is_none()))
-            && steps.any(|(node, status)| {
-                node.authenticator() == Some(Authenticator::AllowAccess) && *status == Status::Success
-            })
+        let checks_nothing =
+            steps.clone().all(|(node, _)| node.provider.is_some_and(|provider| provider.verifies.is_none()));
+        let is_allowed = steps.any(|(node, status)| {
+            node.authenticator() == Some(Authenticator::AllowAccess) && *status == Status::Success
+        });
+        checks_nothing && (is_allowed || !self.facts.is_interactive)
     }
 }

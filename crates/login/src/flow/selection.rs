@@ -17,6 +17,10 @@ impl Context<'_> {
         let Some(scope) = self.scope(step).filter(|_| !is_form(&step)) else { return Ok(Vec::new()) };
         let mut found = Vec::new();
         self.first_steps(scope, &mut found)?;
+        // Keycloak fails on a form that is an alternative to a step, so such a flow has never let anyone in.
+        if let Some(form) = found.iter().find(|id| is_form(id) && nodes[**id].is_alternative()) {
+            return Err(Refusal::Broken(nodes[*form].name.to_owned()));
+        }
         found.retain(|id| !is_form(id));
 
         let credential = |id: NodeId| nodes[id].provider.and_then(|provider| provider.credential);

@@ -71,6 +71,14 @@ fn flow_refusals_name_their_cause() {
 }
 
 #[test]
+fn direct_grant_by_username_alone_works_only_if_the_flow_checks_no_credential() {
+    let end = |tree| walk(Login { is_interactive: false, ..Login::new(&realm(tree), "plain") }).1.err();
+
+    assert_eq!(end("R dg-user"), None);
+    assert_eq!(end("R dg-user, C { R configured, R dg-otp }"), Some(Refusal::NoCredential));
+}
+
+#[test]
 fn flow_that_contains_itself_or_is_missing_is_broken() {
     let mut realm = realm("R { R up }");
     assert_eq!(

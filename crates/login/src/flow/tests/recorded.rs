@@ -52,16 +52,18 @@ enum Verdict {
     NoCredential,
     /// Keycloak grants a level whose sub-flow verified nothing, or issues tokens below an essential `acr`.
     LevelNotProven,
-    /// Keycloak's "Access denied" page offers "try another way". Keyraft's ends the login.
-    DenialIsFinal,
     /// Inside an alternative, Keycloak sends the reset email and goes on without waiting for the link.
     WaitsForLink,
-    /// Keycloak fails with an error, where Keyraft shows a page. The run does not say what the user would answer.
-    PageInsteadOfError,
 }
 
 /// The number of runs with each verdict. A change that makes the interpreter stricter or more lenient shows here.
-const EXPECTED: [(Verdict, usize); 1] = [(Verdict::Same, 0)];
+const EXPECTED: [(Verdict, usize); 5] = [
+    (Verdict::Same, 9883),
+    (Verdict::NotBuilt, 616),
+    (Verdict::NoCredential, 441),
+    (Verdict::LevelNotProven, 84),
+    (Verdict::WaitsForLink, 61),
+];
 
 /// Where a replay ended.
 enum End {
@@ -217,7 +219,6 @@ fn replay(realm: &RealmView, binding: &str, run: &Run) -> Result<Verdict, String
     match end {
         End::Stricter(verdict) => Ok(verdict),
         End::Asks(_) if run.end == "stopped" => Ok(Verdict::Same),
-        End::Asks(_) if run.end == "refused" => Ok(Verdict::PageInsteadOfError),
         End::Asks(prompt) => Err(format!("goes on to ask {}", prompt.execution)),
         End::Over(Ok(completion), 0) => compare_success(&login, &completion, run),
         End::Over(Ok(_), _) => Err("succeeds early".to_owned()),
@@ -231,7 +232,6 @@ fn replay(realm: &RealmView, binding: &str, run: &Run) -> Result<Verdict, String
 fn stricter(refusal: &Refusal) -> Option<Verdict> {
     match refusal {
         Refusal::NotBuilt(_) => Some(Verdict::NotBuilt),
-        Refusal::Denied(_) => Some(Verdict::DenialIsFinal),
         Refusal::NoCredential => Some(Verdict::NoCredential),
         _ => None,
     }
