@@ -184,14 +184,16 @@ async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Er
     .await?;
     journey.event("VERIFY_EMAIL", None, &[]);
     let user = &followed.user.user;
-    let is_own_login = !followed.is_confirmed() && journey.tab.user.as_ref() == Some(&user.id);
+    // The tab may have gone on to another account, whose verification this link must not settle.
+    let is_own_login =
+        !followed.is_confirmed() && journey.user.as_ref().is_some_and(|own| own.user.id == user.id);
     let awaits_first_password = user.required_actions.iter().any(|due| due == Action::UpdatePassword.alias())
         && core.credentials(&realm.realm.id, &user.id).await?.is_empty();
     if awaits_first_password && !is_own_login {
         let link = FollowedLink { taken: true, ..followed.link(true) };
         return run_actions(journey, &user.id, link, Vec::new()).await;
     }
-    if followed.is_confirmed() {
+    if !is_own_login {
         return Ok(journey.with_cookies(view::email_verified(&journey, followed.back(), false)));
     }
     journey.note_done("VERIFY_EMAIL");

@@ -74,6 +74,9 @@ pub enum Refusal {
     /// The user may not have tokens.
     #[error(transparent)]
     Ineligible(Ineligible),
+    /// The login stays below an essential `acr` or the client's minimum.
+    #[error("the required level of authentication was not reached")]
+    LevelNotReached,
     /// The user is not a member of the organization with this name, or of any.
     #[error("the user is not a member of a required organization")]
     NotMember(Option<String>),

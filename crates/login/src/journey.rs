@@ -278,7 +278,7 @@ impl Journey {
         }
         // A browser flow without levels cannot step up. It ends at level 1, and `acr` says so.
         if self.completion.is_below(required) {
-            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "acrNotFulfilled")));
+            return Ok(self.refuse(&Refusal::LevelNotReached).await);
         }
         if consent::is_due(self, &user).await? {
             if self.request.silent {

@@ -155,3 +155,19 @@ async fn minimum_acr_refuses_a_login_that_stays_below_it() -> Result<()> {
     assert_eq!(grant.refusal(), (400, "invalid_grant"));
     Ok(())
 }
+
+#[tokio::test]
+async fn essential_acr_is_refused_before_a_required_action() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = realm_with(&keyraft, &[("browserFlow", "C { R loa1, R up }")], json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with("alice", json!({ "requiredActions": ["UPDATE_PASSWORD"] })).await?;
+    let essential = json!({ "id_token": { "acr": { "essential": true, "values": ["2"] } } }).to_string();
+
+    assert_page(
+        &sign_in(&realm, &shop, &alice, &[("claims", &essential)]).await?,
+        400,
+        "requirements not fulfilled",
+    );
+    Ok(())
+}

@@ -1,11 +1,15 @@
 //! Registration flows, and registration with email verification.
 
 use anyhow::Result;
-use keyraft_harness::{Agent, Answer, Mailbox};
+use keyraft_harness::{Agent, Answer, Form, Mailbox};
 use serde_json::json;
 
 use super::{STEP_UP, assert_page, has_code, realm_with, submit};
-use crate::{actions::set_up, keyraft, shop::Shop};
+use crate::{
+    actions::set_up,
+    keyraft,
+    shop::{Shop, parameter},
+};
 
 pub(super) const NEW: [(&str, &str); 6] = [
     ("username", "newbie"),
@@ -22,6 +26,24 @@ const OWNERS: [(&str, &str); 2] =
 async fn register(agent: &mut Agent, shop: &Shop<'_>) -> Result<Answer> {
     let page = agent.open(&shop.authorize(&[("prompt", "create")])?).await?;
     submit(agent, &page, &NEW).await
+}
+
+/// The form's fields replaced by these, posted to another endpoint of the same login.
+fn posted_to(endpoint: &str, form: &Form, fields: &[(&str, &str)]) -> Result<Form> {
+    let mut action = form.action.join(endpoint)?;
+    action.set_query(form.action.query());
+    Ok(Form {
+        action,
+        fields: fields.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
+    })
+}
+
+/// The login page of the browser tab that shows this form.
+async fn login_page_of(agent: &mut Agent, form: &Form) -> Result<Answer> {
+    let mut url = form.action.join("authenticate")?;
+    let kept = form.action.query_pairs().filter(|(name, _)| name != "session_code" && name != "execution");
+    url.query_pairs_mut().extend_pairs(kept);
+    agent.open(url.as_str()).await
 }
 
 async fn grant_status(shop: &Shop<'_>, password: &str) -> Result<u16> {
@@ -114,5 +136,50 @@ async fn registration_form_keeps_the_password_field_if_configured() -> Result<()
     let page = Agent::new(&keyraft).open(&shop.authorize(&[("prompt", "create")])?).await?;
 
     assert!(page.form()?.has("password"), "{}", page.body);
+    Ok(())
+}
+
+#[tokio::test]
+async fn registration_is_not_verified_by_the_link_of_another_account() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let settings =
+        json!({ "registrationAllowed": true, "verifyEmail": true, "smtpServer": mailbox.settings() });
+    let realm = realm_with(&keyraft, &[], settings).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let mallory = realm.person_with("mallory", json!({ "emailVerified": false })).await?;
+    let (mut registrant, mut owner) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let form = registrant.open(&shop.authorize(&[("prompt", "create")])?).await?.form()?;
+    let login = login_page_of(&mut registrant, &form).await?;
+    submit(&mut registrant, &login, &[("username", "mallory"), ("password", &mallory.password)]).await?;
+
+    let waiting = registrant.send(&posted_to("registration", &form, &NEW)?).await?;
+    registrant.open(&mailbox.get(0).await?.link()?).await?;
+    let confirm = owner.open(&mailbox.get(1).await?.link()?).await?;
+    assert!(owner.open(&confirm.link("action-token")?).await?.form()?.has("password-new"));
+
+    assert!(!registrant.open(waiting.url.as_str()).await?.form()?.has("password-new"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn registration_that_was_turned_off_is_closed_at_every_endpoint() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = realm_with(&keyraft, &[], json!({ "registrationAllowed": true })).await?;
+    let (shop, mut agent) = (Shop::open(&realm, "shop").await?, Agent::new(&keyraft));
+    let form = agent.open(&shop.authorize(&[("prompt", "create")])?).await?.form()?;
+    // A choice gives the tab a cookie, which then remembers that it runs the registration flow.
+    let login = login_page_of(&mut agent, &form).await?.form()?;
+    let step = parameter(&login.action, "execution")?;
+    agent.send(&posted_to("authenticate", &login, &[("authenticationExecution", &step)])?).await?;
+    agent.send(&posted_to("registration", &form, &[])?).await?;
+
+    realm.change(json!({ "registrationAllowed": false })).await?;
+
+    assert_page(
+        &agent.send(&posted_to("authenticate", &form, &NEW)?).await?,
+        400,
+        "Registration not allowed",
+    );
+    assert_eq!(keyraft.read(&realm.path("/users/count")).await?, 0);
     Ok(())
 }

@@ -67,7 +67,9 @@ impl Journey {
             Refusal::NotBuilt(_) => "authenticator_not_supported",
             Refusal::Denied(_) => "access_denied",
             Refusal::Ineligible(_) => "user_disabled",
-            Refusal::NotMember(_) | Refusal::TooManySessions(_) => "generic_authentication_error",
+            Refusal::LevelNotReached | Refusal::NotMember(_) | Refusal::TooManySessions(_) => {
+                "generic_authentication_error"
+            }
             Refusal::NotConfigured(_) => "credential_setup_required",
             Refusal::NoWay | Refusal::NoCredential => "invalid_user_credentials",
             Refusal::Broken(_) => "invalid_flow",
@@ -81,6 +83,7 @@ impl Journey {
                 page(StatusCode::UNAUTHORIZED, message.as_deref().unwrap_or("accessDenied"))
             }
             Refusal::Ineligible(_) => page(StatusCode::BAD_REQUEST, "accountDisabledMessage"),
+            Refusal::LevelNotReached => page(StatusCode::BAD_REQUEST, "acrNotFulfilled"),
             Refusal::NotMember(organization) => view::not_member(self, organization.as_deref()),
             Refusal::TooManySessions(message) => {
                 page(StatusCode::FORBIDDEN, message.as_deref().unwrap_or("sessionLimitExceeded"))

@@ -21,6 +21,9 @@ const ASSUMED: [&[&str]; 2] = [&["password"], &["password", "otp"]];
 impl Journey {
     /// The flow's next step. If the flow has succeeded, [`Journey::completion`] is set too.
     pub(crate) async fn step(&mut self) -> Result<Result<Step, Refusal>, Error> {
+        if !self.is_open() {
+            return Ok(Err(Refusal::NoWay));
+        }
         self.load_credentials().await?;
         let is_link = self.tab.door == Door::Link;
         match if is_link { Ok(Step::Done(Completion::default())) } else { self.interpret_discreetly() } {
@@ -77,6 +80,11 @@ impl Journey {
         let Some(user) = &self.user else { return Ok(Some(Refusal::NoWay)) };
         if let Err(reason) = eligibility::check(&self.browser.realm, &self.browser.client, user) {
             return Ok(Some(Refusal::Ineligible(reason)));
+        }
+        // Refuse before any required action, unless an enrolment may still reach the level.
+        let is_final = self.tab.door == Door::SignIn && self.completion.enrolments.is_empty();
+        if is_final && self.request.demands_level && self.completion.is_below(self.request.level) {
+            return Ok(Some(Refusal::LevelNotReached));
         }
         if self.completion.requires_membership {
             let aliases = self.login.parts().protocol.organizations(&self.browser, &self.request);
