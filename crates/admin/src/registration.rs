@@ -214,7 +214,7 @@ impl Desk {
             return Err(refused("Client Identifier in use"));
         }
         let introduced = caller.introduced(Step::Create)?;
-        let (updater, _) = self.check_proposal(&caller, None, &mut given.client).await?;
+        let (updater, _) = self.check_proposal(&caller, None, &mut given).await?;
         policies::check(oidc, &self.asked, introduced, &mut given.client, None).await?;
         if id.is_none() {
             given.client.insert("clientId".to_owned(), json!(keyraft_crypto::random::uuid()));
@@ -273,8 +273,7 @@ impl Desk {
             return Err(refused("Client Identifier modified"));
         }
         let (oidc, realm) = (&self.oidc, &self.asked.realm);
-        let (updater, effects) =
-            self.check_proposal(&caller, Some(&client.client), &mut given.client).await?;
+        let (updater, effects) = self.check_proposal(&caller, Some(&client.client), &mut given).await?;
         policies::check(oidc, &self.asked, introduced, &mut given.client, Some(&client.client)).await?;
         given.prepare(&client.client.protocol_mappers);
         self.check_result(&updater, Some(&client.client), &given.client)?;

@@ -84,10 +84,14 @@ pub(crate) fn check(client: &Client) -> Result<(), Error> {
 pub(crate) fn preview(realm: &RealmView, stored: Option<&Client>, given: &Rest) -> Result<Client, Error> {
     // The time only dates a generated secret.
     let now = UnixMs::from_secs(0);
-    match stored {
-        Some(stored) => changed_client(realm, stored, given, now),
-        None => new_client(realm, given, now),
+    if let Some(stored) = stored {
+        return changed_client(realm, stored, given, now);
     }
+    let mut client = new_client(realm, given, now)?;
+    if text(given, "protocol") == Some("openid-connect") {
+        set_up::openid_connect(&mut client, given);
+    }
+    Ok(client)
 }
 
 impl Core {

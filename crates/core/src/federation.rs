@@ -4,16 +4,16 @@
 //! in only with a password that is already stored here, as an import or an administrator left it. Keycloak also prefers
 //! such a password to the directory's, in every edit mode. Neither a mailbox nor a session can create one.
 
-use keyraft_model::{Component, ComponentId, Realm, User};
+use keyraft_model::{Component, ComponentId, Realm, User, UserId};
 use keyraft_store::users;
 use serde::Deserialize as _;
 
-use crate::{Core, Error, RealmView};
+use crate::{Core, Error, RealmView, authority::Authority};
 
 /// `providerType` of user federation providers.
 pub const USER_STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
 
-/// Users read per query, and at most written per transaction, when a provider's users are unlinked.
+/// Users read per query, and at most written per transaction, when a provider's users are unlinked or removed.
 const PAGE: i64 = 500;
 
 /// The settings of a provider that apply without its directory.
@@ -85,34 +85,70 @@ impl Core {
     /// Turns every user of a provider into a local user. After a failure, calling it again continues the work.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn unlink_users(&self, realm: &RealmView, provider: &ComponentId) -> Result<(), Error> {
+    /// [`Error::Denied`] at a user with more permissions than the caller; [`Error::Unavailable`].
+    pub async fn unlink_users(
+        &self,
+        realm: &RealmView,
+        provider: &ComponentId,
+        by: &Authority,
+    ) -> Result<(), Error> {
         let (of, unique_email) = (&realm.realm.id, !realm.realm.duplicate_emails_allowed);
-        let is_linked = |user: &User| link(user) == Some(provider.as_str());
         let mut after = String::new();
-        loop {
-            let page = users::list_after(&self.store, of, &after, PAGE).await?;
-            let Some(last) = page.last() else { return Ok(()) };
-            after.clone_from(&last.value.username);
-            let linked: Vec<_> = page
-                .into_iter()
-                .filter(|found| is_linked(&found.value))
-                .map(|found| found.value.id)
-                .collect();
-            if linked.is_empty() {
-                continue;
-            }
+        while let Some(linked) = self.next_linked(realm, provider, &mut after).await? {
             let linked = &linked;
             self.write(async |tx| {
                 for id in linked {
-                    if let Some(mut found) = users::find(&tx, of, id).await? {
-                        found.value.federation_link = None;
-                        users::update(&tx, of, &found.value, found.ver, unique_email).await?;
+                    if let Some(mut found) = users::load(&tx, of, id).await? {
+                        by.require_user(realm, &found.value)?;
+                        found.value.user.federation_link = None;
+                        users::update(&tx, of, &found.value.user, found.ver, unique_email).await?;
                     }
                 }
-                Ok::<_, keyraft_store::Error>(())
+                Ok::<_, Error>(())
             })
             .await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes every user of a provider. After a failure, calling it again continues the work.
+    ///
+    /// # Errors
+    /// As [`Core::unlink_users`].
+    pub async fn remove_linked_users(
+        &self,
+        realm: &RealmView,
+        provider: &ComponentId,
+        by: &Authority,
+    ) -> Result<(), Error> {
+        let mut after = String::new();
+        while let Some(linked) = self.next_linked(realm, provider, &mut after).await? {
+            for id in &linked {
+                match self.delete_user(realm, id, by).await {
+                    Ok(()) | Err(Error::NotFound(_)) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The next users of a provider behind the username `after`, which is advanced; `None` at the end.
+    async fn next_linked(
+        &self,
+        realm: &RealmView,
+        provider: &ComponentId,
+        after: &mut String,
+    ) -> Result<Option<Vec<UserId>>, Error> {
+        loop {
+            let page = users::list_after(&self.store, &realm.realm.id, after, PAGE).await?;
+            let Some(last) = page.last() else { return Ok(None) };
+            after.clone_from(&last.value.username);
+            let linked = page.into_iter().filter(|found| link(&found.value) == Some(provider.as_str()));
+            let ids: Vec<_> = linked.map(|found| found.value.id).collect();
+            if !ids.is_empty() {
+                return Ok(Some(ids));
+            }
         }
     }
 }

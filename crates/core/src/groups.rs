@@ -132,9 +132,7 @@ impl Core {
     /// [`Error::NotFound`]; [`Error::Denied`] when the group, an ancestor or a subgroup gives authority that the caller
     /// does not have.
     pub async fn delete_group(&self, realm: &RealmView, id: &GroupId, by: &Authority) -> Result<(), Error> {
-        let is_deleted =
-            |group: &&Group| realm.groups.with_ancestors(&group.id).iter().any(|of| of.id == *id);
-        may_take_away(realm, realm.groups.iter().filter(is_deleted), by)?;
+        may_delete(realm, id, by)?;
         let of = &realm.realm.id;
         let was_there = self.write(async |tx| groups::delete(&tx, of, id).await).await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("group")) }
@@ -172,6 +170,12 @@ impl Core {
 pub fn may_join(realm: &RealmView, group: &GroupId, by: &Authority) -> bool {
     let line = realm.tree_of(group).with_ancestors(group);
     by.covers(realm, line.into_iter().flat_map(|group| &group.roles))
+}
+
+/// Refuses to delete a group if it, an ancestor or a subgroup gives more than the caller holds.
+pub(crate) fn may_delete(realm: &RealmView, id: &GroupId, by: &Authority) -> Result<(), Error> {
+    let is_deleted = |group: &&Group| realm.groups.with_ancestors(&group.id).iter().any(|of| of.id == *id);
+    may_take_away(realm, realm.groups.iter().filter(is_deleted), by)
 }
 
 /// Refuses to change what the members of these groups hold if that is more than the caller holds.

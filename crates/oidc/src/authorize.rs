@@ -222,7 +222,7 @@ async fn prepare(
     let subject = subject(oidc, asked, request.id_token_hint.as_deref()).await?;
     let continuation = Continuation::new(&request, &passed, &scopes)
         .called(wanted.names)
-        .with_flow(check.effects.browser_flow);
+        .with_policies(asked.realm.client_policies(), check.effects.browser_flow);
     let login = LoginRequest {
         client_id: client_id.to_owned(),
         silent: request.prompt.none,

@@ -109,7 +109,7 @@ pub(crate) async fn check(
     Ok(Live { client, user, session })
 }
 
-/// Whether the user's consent still covers the token, by the rule of a refresh.
+/// Whether the user's consent still covers the token.
 ///
 /// An exchanged token may have no client session that a withdrawal could end, so it needs the consent itself, as the
 /// exchange did. A service account is never asked for consent.
@@ -119,7 +119,12 @@ fn has_consent(realm: &RealmView, client: &ClientView, user: &UserRecord, token:
     }
     let given = user.consents.iter().find(|consent| consent.client == client.client.id);
     let scopes = GrantedScopes::of(realm, client, token.text("scope"));
-    let asked = consent_screen::asked_for(realm, &client.client, user, scopes.iter());
+    // A default scope that was added later is not in the token, so it needs no consent yet.
+    let words = token.text("scope").unwrap_or_default().split(' ');
+    let is_named =
+        |name: &str| words.clone().any(|word| word == name || word.split(':').next() == Some(name));
+    let granted = scopes.iter().filter(|scope| !scope.is_in_token_scope() || is_named(&scope.name));
+    let asked = consent_screen::asked_for(realm, &client.client, user, granted);
     (given.is_some() || !token.is_exchanged()) && !consent_screen::is_missing(&asked, given)
 }
 

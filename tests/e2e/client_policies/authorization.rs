@@ -214,3 +214,18 @@ async fn client_policy_auth_flow_enforcer_selects_the_browser_flow() -> Result<(
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn client_policy_is_not_evaded_by_a_login_page_from_before_it() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("policy-later", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let page = agent.open(&shop.authorize(&[])?).await?;
+
+    enforce(&realm, "secure-par-content", json!({})).await?;
+    let back = crate::login::try_password(&mut agent, &page, "alice", &alice.password).await?;
+
+    assert_eq!(crate::shop::parameter(&back.url, "error")?, "temporarily_unavailable");
+    Ok(())
+}

@@ -120,6 +120,10 @@ async fn client_policy_executors_restrict_client_uris() -> Result<()> {
     enforce(&realm, "secure-client-uris-pattern", json!({ "allowed-patterns": patterns })).await?;
     assert_eq!(create(&realm, json!({ "redirectUris": [SECURE] })).await?, "ok");
     assert_eq!(create(&realm, json!({ "attributes": { "tosUri": plain } })).await?, invalid("tosUri"));
+    let sector = json!({ "redirect_uris": [SECURE], "sector_identifier_uri": plain });
+    let refused =
+        register(&realm, Method::POST, "openid-connect", &initial_token(&realm).await?, &sector).await?;
+    assert!(outcome(&refused).contains("sectorIdentifierUri"), "{}", refused.body);
     let base_only = json!({ "allowed-patterns": patterns, "client-uri-fields": ["baseUrl"] });
     enforce(&realm, "secure-client-uris-pattern", base_only).await?;
     assert_eq!(create(&realm, json!({ "redirectUris": [plain] })).await?, "ok");
@@ -244,5 +248,17 @@ async fn client_policies_run_on_admin_operations_but_not_on_partial_import() -> 
 
     let import = json!({ "clients": [{ "clientId": "imported", "attributes": { "tier": "gold" } }] });
     assert_eq!(admin(&realm, Method::POST, "/partialImport", &import).await?, "ok");
+    Ok(())
+}
+
+#[tokio::test]
+async fn client_policy_sees_that_a_new_client_is_public_by_default() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("policy-defaults", json!({})).await?;
+    let public = [condition("client-access-type", json!({ "type": ["public"] }))];
+    enforce_if(&realm, &public, "reject-request", json!({})).await?;
+
+    assert_eq!(create(&realm, json!({ "protocol": "openid-connect" })).await?, REJECTED);
+    assert_eq!(create(&realm, json!({ "protocol": "openid-connect", "publicClient": false })).await?, "ok");
     Ok(())
 }

@@ -192,6 +192,9 @@ async fn client_policy_executors_check_the_subject_token_of_an_exchange() -> Res
         (400, "invalid_scope")
     );
     assert!(exchange(&back, subject, &[("scope", "phone")]).await?.text("scope")?.contains("phone"));
+    let padded = format!("address{}", " profile".repeat(600));
+    let ignored = exchange(&back, subject, &[("scope", &padded)]).await?;
+    assert!(!ignored.text("scope")?.contains("address"), "a scope that is too long for the policy to see");
     // `email` is a default scope of the exchanging client, but the subject token lacks it.
     let exchanged = claims(exchange(&back, subject, &[]).await?.text("access_token")?)?;
     assert_eq!((&exchanged["scope"], exchanged.get("email")), (&json!("profile"), None));

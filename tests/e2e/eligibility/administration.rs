@@ -4,7 +4,7 @@ use anyhow::Result;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::{CHEAP_HASH, admin, call, password_grant, person, realm};
+use super::{CHEAP_HASH, add_provider, admin, call, password_grant, person, realm};
 use crate::{keyraft, shop::Shop};
 
 fn credentials(password: &str) -> Value {
@@ -38,6 +38,8 @@ async fn escalation_by_taking_access_from_a_more_privileged_user_is_refused() ->
     realm.create(&format!("/clients/{tools}/roles"), composite).await?;
     let tokens = password_grant(&shop, &person("helpdesk"), "openid").await?;
     let (role, client) = (format!("/clients/{tools}/roles/operator"), format!("/clients/{tools}"));
+    add_provider(&realm, "directory", "UNSYNCED").await?;
+    let replaced = |list: &str, entry: Value| json!({ "ifResourceExists": "OVERWRITE", list: [entry] });
     let moved = |name: &str| json!({ "id": name, "name": name });
 
     for (method, path, body, status) in [
@@ -49,6 +51,15 @@ async fn escalation_by_taking_access_from_a_more_privileged_user_is_refused() ->
         (Method::DELETE, "/groups/staff", Value::Null, 403),
         (Method::DELETE, role.as_str(), Value::Null, 403),
         (Method::DELETE, client.as_str(), Value::Null, 403),
+        (
+            Method::POST,
+            "/partialImport",
+            replaced("groups", json!({ "name": "staff", "path": "/staff" })),
+            403,
+        ),
+        (Method::POST, "/partialImport", replaced("clients", json!({ "clientId": "tools" })), 403),
+        (Method::POST, "/user-storage/directory/unlink-users", Value::Null, 403),
+        (Method::POST, "/user-storage/directory/remove-imported-users", Value::Null, 403),
         (Method::PUT, "/users/id-alice", json!({ "enabled": false }), 403),
         (Method::PUT, "/users/id-dormant", json!({ "enabled": true }), 403),
         (Method::PUT, "/users/id-alice", json!({ "federationLink": "" }), 403),
@@ -72,6 +83,9 @@ async fn escalation_by_taking_access_from_a_more_privileged_user_is_refused() ->
     for path in ["/groups/staff", "/users/id-dormant", client.as_str(), "/organizations/acme"] {
         assert_eq!(admin(&realm, Method::DELETE, path, Value::Null).await?.status, 204, "{path}");
     }
+    admin(&realm, Method::POST, "/user-storage/directory/remove-imported-users", Value::Null).await?;
+    assert_eq!(keyraft.read(&realm.path("/users?username=alice")).await?, json!([]));
+    assert_eq!(keyraft.read(&realm.path("/users/id-helpdesk")).await?["enabled"], true);
     Ok(())
 }
 

@@ -37,6 +37,10 @@ async fn consent_that_is_narrowed_or_withdrawn_invalidates_access_tokens() -> Re
     let tokens = shop.sign_in(&alice).await?;
     let token = tokens.text("access_token")?;
     assert_eq!((shop.is_active(token).await?, shop.userinfo(token).await?.status), (true, 200));
+    let later =
+        realm.create("/client-scopes", json!({ "name": "later", "protocol": "openid-connect" })).await?;
+    put(&realm, &format!("/clients/{}/default-client-scopes/{later}", shop.uuid), json!({})).await?;
+    assert!(shop.is_active(token).await?, "the token does not have a scope that was added later");
     consent_to_all_but(&shop, "email").await?;
     assert_eq!((shop.is_active(token).await?, shop.userinfo(token).await?.status), (false, 401));
 

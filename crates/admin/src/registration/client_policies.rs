@@ -6,10 +6,16 @@ use keyraft_model::{Client, Rest};
 use keyraft_oidc::{Oidc, asked::Asked};
 
 use super::{
-    Desk,
+    Desk, Given,
     caller::{Caller, Step},
 };
 use crate::error::Error;
+
+const SECTOR: &str = "sectorIdentifierUri";
+
+fn attributes(client: &mut Rest) -> Option<&mut Rest> {
+    client.get_mut("attributes")?.as_object_mut()
+}
 
 impl Desk {
     /// Runs the policies on a proposed client and lets them change it; `stored` is the client that is updated.
@@ -17,7 +23,7 @@ impl Desk {
         &self,
         caller: &Caller,
         stored: Option<&Client>,
-        representation: &mut Rest,
+        given: &mut Given,
     ) -> Result<(Updater, Effects), Error> {
         let source = match caller {
             Caller::Person(_, asker) => Source::AccessToken(asker),
@@ -28,7 +34,15 @@ impl Desk {
         };
         let (realm, ip) = (&self.asked.realm, self.asked.origin.client_ip);
         let updater = self.oidc.core.client_updater(realm, source, ip, self.asked.base_url()).await?;
-        let effects = updater.check_proposal(realm, stored, representation).map_err(|violation| {
+        // Executors expect the sector URI as an attribute, although it is stored in a mapper.
+        if let (Some(uri), Some(attributes)) = (&given.sector, attributes(&mut given.client)) {
+            attributes.insert(SECTOR.to_owned(), uri.as_str().into());
+        }
+        let checked = updater.check_proposal(realm, stored, &mut given.client);
+        if let (Some(_), Some(attributes)) = (&given.sector, attributes(&mut given.client)) {
+            attributes.shift_remove(SECTOR);
+        }
+        let effects = checked.map_err(|violation| {
             emit_violation(&self.oidc, &self.asked, step_of(stored), stored, &violation);
             forbidden(&violation)
         })?;

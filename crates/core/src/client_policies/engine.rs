@@ -2,6 +2,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
+use keyraft_crypto::digest;
 use keyraft_model::Realm;
 
 use super::{
@@ -19,6 +20,7 @@ use super::{
 pub struct ClientPolicies {
     /// The error says why the stored policies do not parse.
     policies: Result<Vec<Policy>, String>,
+    fingerprint: [u8; 8],
 }
 
 /// A provider, or the reason why it cannot be run.
@@ -42,7 +44,16 @@ struct Profile {
 impl ClientPolicies {
     /// Compiles the policies that `realm` stores.
     pub fn of(realm: &Realm) -> Self {
-        Self { policies: compile(realm) }
+        let mut stored =
+            serde_json::json!([realm.rest.get("clientPolicies"), realm.rest.get("clientProfiles")]);
+        stored.sort_all_objects();
+        let hash = digest::sha256(stored.to_string().as_bytes());
+        Self { policies: compile(realm), fingerprint: hash.first_chunk().copied().unwrap_or_default() }
+    }
+
+    /// A value that changes with the policies and profiles, and is the same on every node; `None` if none is enabled.
+    pub fn fingerprint(&self) -> Option<[u8; 8]> {
+        (!self.is_empty()).then_some(self.fingerprint)
     }
 
     /// Whether there is nothing to run, so that the caller need not build a [`Context`].

@@ -48,7 +48,7 @@ fn is_open(given: &Rest, name: &str) -> bool {
 }
 
 /// A public client that may ask for tokens by password, at home where its root URL is.
-fn openid_connect(client: &mut Client, given: &Rest) {
+pub(super) fn openid_connect(client: &mut Client, given: &Rest) {
     client.public_client |= is_open(given, "publicClient");
     client.direct_access_grants_enabled |=
         is_open(given, "directAccessGrantsEnabled") && is_open(given, "directGrantsOnly");

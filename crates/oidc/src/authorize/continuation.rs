@@ -5,7 +5,7 @@
 
 use keyraft_cluster::command::{Challenge, Hash};
 use keyraft_cluster::session::Notes;
-use keyraft_core::Error;
+use keyraft_core::{Error, client_policies::ClientPolicies};
 use keyraft_crypto::{digest, encoding};
 use keyraft_login::protocol::{Browser, Finished, Granted, LoginRequest};
 use keyraft_wire::oauth::pkce::Method;
@@ -39,6 +39,8 @@ pub struct Continuation {
     key: Option<String>,
     /// The alias of the browser flow that a client policy selected.
     pub flow: Option<String>,
+    /// The fingerprint of the client policies that the request passed.
+    policies: Option<[u8; 8]>,
 }
 
 /// SHA-256 of the verifier that a challenge asks for; none for a challenge that no verifier meets.
@@ -100,6 +102,7 @@ impl Continuation {
             device: None,
             key: request.dpop_jkt.clone(),
             flow: None,
+            policies: None,
         }
     }
 
@@ -109,10 +112,10 @@ impl Continuation {
         Self { acr, ..self }
     }
 
-    /// The same, with the browser flow that a client policy selected.
+    /// The same, with the client policies that it passed and the browser flow that they selected.
     #[must_use]
-    pub fn with_flow(self, flow: Option<String>) -> Self {
-        Self { flow, ..self }
+    pub fn with_policies(self, policies: &ClientPolicies, flow: Option<String>) -> Self {
+        Self { flow, policies: policies.fingerprint(), ..self }
     }
 
     /// For somebody whom no application sent: to a page of ours, with a code that nobody redeems.
@@ -130,6 +133,7 @@ impl Continuation {
             device: None,
             key: None,
             flow: None,
+            policies: None,
         }
     }
 
@@ -154,8 +158,8 @@ impl Continuation {
 
     /// Reads what [`Self::to_bytes`] wrote.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        // Earlier releases sealed no key or no flow; a zero byte reads as `None`.
-        postcard::from_bytes(bytes).or_else(|_| postcard::from_bytes(&[bytes, &[0, 0]].concat())).ok()
+        // Earlier releases sealed no key, flow or policies; a zero byte reads as `None`.
+        postcard::from_bytes(bytes).or_else(|_| postcard::from_bytes(&[bytes, &[0, 0, 0]].concat())).ok()
     }
 
     /// Whether an application's request stands behind it, not a device or a page of ours.
@@ -170,14 +174,21 @@ impl Continuation {
         self.is_asked() && !gates::is_redirect_uri(&browser.client.client, base, &self.redirect_uri)
     }
 
-    /// Whether the client has come to need PKCE or a level of authentication that were not asked for then.
+    /// Whether the client has come to need PKCE, a level of authentication or client policies that the request did not
+    /// meet then. A sealed request does not expire, so a saved login URL would otherwise evade them.
     pub fn asks_too_little(&self, browser: &Browser, request: &LoginRequest) -> bool {
         let Browser { realm, client, .. } = browser;
         let lacks_pkce = self.challenge.is_none()
             && !gates::is_implicit(self.kind())
             && gates::required_method(client).is_some();
         let lacks_level = request.level < acr::minimum(&realm.realm, &client.client);
-        if self.device.is_some() { lacks_level } else { self.is_asked() && (lacks_pkce || lacks_level) }
+        let lacks_policies =
+            realm.client_policies().fingerprint().is_some_and(|now| Some(now) != self.policies);
+        if self.device.is_some() {
+            lacks_level
+        } else {
+            self.is_asked() && (lacks_pkce || lacks_level || lacks_policies)
+        }
     }
 
     /// The redirect URI as the token request must repeat it.

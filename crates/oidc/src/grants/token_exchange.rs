@@ -131,7 +131,7 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     check_binding(&client.client, &token, request.key)?;
     check_holder(&client.client, &token)?;
     let audience = audience(&request).await?;
-    let wanted = params.get("scope");
+    let wanted = params.standard("scope");
     let held = live.session.as_ref().and_then(|session| session.clients.get(&client.client.id));
     let scope = match (wanted, held) {
         (None, Some(held)) if issued == Issued::RefreshToken => without_offline(&held.scope),

@@ -6,7 +6,7 @@ use super::{Built, Plan};
 use crate::{
     Core, Error, RealmView,
     authority::{Authority, MASTER},
-    groups::may_join,
+    groups::{may_delete, may_join},
 };
 
 impl Core {
@@ -25,9 +25,16 @@ impl Core {
         }
         for id in plan.clients.iter().filter_map(|planned| planned.replaces.as_ref()) {
             let found = self.client_by_id(view, id).await?.ok_or(Error::NotFound("client"))?;
-            if self.is_management(view, id).await? || !self.covers_client(view, &found.client, by).await? {
+            let covers_roles = by.covers(view, view.roles.of(Some(id)).map(|role| &role.id));
+            if !covers_roles
+                || self.is_management(view, id).await?
+                || !self.covers_client(view, &found.client, by).await?
+            {
                 return Err(Error::Denied("a replaced client has more authority than the caller"));
             }
+        }
+        for id in plan.groups.iter().filter_map(|planned| planned.replaces.as_ref()) {
+            may_delete(view, id, by)?;
         }
         let roles = plan.realm_roles.iter().chain(plan.client_roles.iter().map(|(_, planned)| planned));
         for id in roles.filter_map(|planned| planned.replaces.as_ref()) {

@@ -25,7 +25,7 @@ pub(super) fn flows(image: &RealmImage, unbuilt: &mut Vec<String>, ignored: &mut
         match parts.flows.iter().find(|flow| flow.alias == *alias) {
             Some(flow) => report.flow(flow, &format!("{binding} {alias:?}"), &mut Vec::new()),
             None => {
-                report.unbuilt.push(format!("{binding}: there is no flow {alias:?}; its logins are refused"))
+                report.unbuilt.push(format!("{binding}: there is no flow {alias:?}; its logins are refused"));
             }
         }
     }
