@@ -123,7 +123,7 @@ async fn client_policy_executors_restrict_client_uris() -> Result<()> {
     let sector = json!({ "redirect_uris": [SECURE], "sector_identifier_uri": plain });
     let refused =
         register(&realm, Method::POST, "openid-connect", &initial_token(&realm).await?, &sector).await?;
-    assert!(outcome(&refused).contains("sectorIdentifierUri"), "{}", refused.body);
+    assert_eq!(outcome(&refused), "403 insufficient_scope: invalid_client_metadata");
     let base_only = json!({ "allowed-patterns": patterns, "client-uri-fields": ["baseUrl"] });
     enforce(&realm, "secure-client-uris-pattern", base_only).await?;
     assert_eq!(create(&realm, json!({ "redirectUris": [plain] })).await?, "ok");

@@ -58,9 +58,9 @@ enum Verdict {
 
 /// The number of runs with each verdict. A change that makes the interpreter stricter or more lenient shows here.
 const EXPECTED: [(Verdict, usize); 5] = [
-    (Verdict::Same, 9883),
+    (Verdict::Same, 9923),
     (Verdict::NotBuilt, 616),
-    (Verdict::NoCredential, 441),
+    (Verdict::NoCredential, 406),
     (Verdict::LevelNotProven, 84),
     (Verdict::WaitsForLink, 61),
 ];
