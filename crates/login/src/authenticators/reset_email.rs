@@ -6,6 +6,8 @@ pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Ou
     if !context.is_user_known {
         return Err(Refusal::NoCredential);
     }
+    // Here Keycloak sends the email and moves on, so its link works only in another browser and starts no session.
+    context.completion.forces_login |= context.open_alternatives > 0;
     let option = context.config(node).get("force-login").map(str::to_ascii_lowercase);
     context.completion.forces_login |= match option.as_deref() {
         Some("true") => true,

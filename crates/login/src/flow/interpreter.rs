@@ -79,6 +79,8 @@ pub(crate) struct Context<'a> {
     pub(crate) used: Vec<&'static str>,
     pub(crate) levels: LevelState,
     pub(crate) completion: Completion,
+    /// The number of alternatives that are being tried around the current step.
+    pub(crate) open_alternatives: usize,
     /// The steps that verified something.
     pub(super) verified: Vec<NodeId>,
     pub(super) unavailable: Vec<Unavailable>,
@@ -97,6 +99,7 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
         used: Vec::new(),
         levels: LevelState::default(),
         completion: Completion::default(),
+        open_alternatives: 0,
         verified: Vec::new(),
         unavailable: Vec::new(),
         missing: None,
@@ -184,7 +187,10 @@ impl<'a> Context<'a> {
             return Ok(true);
         }
         for &step in alternatives {
-            match self.run_node(step) {
+            self.open_alternatives += 1;
+            let result = self.run_node(step);
+            self.open_alternatives -= 1;
+            match result {
                 Err(Stop::Refused(refusal)) if refusal.allows_alternative() => {
                     self.status[step] = Status::Attempted;
                     if refusal != Refusal::NoWay {

@@ -79,6 +79,14 @@ fn direct_grant_by_username_alone_works_only_if_the_flow_checks_no_credential() 
 }
 
 #[test]
+fn reset_link_that_is_tried_as_an_alternative_starts_no_session() {
+    let forces_login = |tree| walk(Login::new(&realm(tree), "plain")).1.unwrap().forces_login;
+
+    assert!(forces_login("R choose, R { A otp, A { R mail } }, R reset-pw"));
+    assert!(!forces_login("A { R choose, R mail, R reset-pw }"));
+}
+
+#[test]
 fn flow_that_contains_itself_or_is_missing_is_broken() {
     let mut realm = realm("R { R up }");
     assert_eq!(

@@ -53,6 +53,7 @@ enum Verdict {
     /// Keycloak grants a level whose sub-flow verified nothing, or issues tokens below an essential `acr`.
     LevelNotProven,
     /// Inside an alternative, Keycloak sends the reset email and goes on without waiting for the link.
+    /// Keyraft waits, and that link then starts no session.
     WaitsForLink,
 }
 
