@@ -24,7 +24,7 @@ async fn password_blacklist_rejects_listed_passwords_and_follows_its_file() -> R
     let Some((_, data)) = keyraft.inside() else { return Ok(()) };
     let file = data.join("password-blacklists/common.txt");
     std::fs::create_dir_all(data.join("password-blacklists"))?;
-    std::fs::write(&file, b"\xef\xbb\xbfFirst\r\nbroken\xff\n\xc3\x84pfel\nlast")?;
+    std::fs::write(&file, b"\xef\xbb\xbfFirst\r\nbroken\xff\n\xc3\x84pfel\npadded \nlast")?;
     let settings = json!({ "passwordPolicy": "passwordBlacklist(common.txt)", "registrationAllowed": true });
     let realm = keyraft.realm("blacklist", settings).await?;
     let reset = realm.path(&format!("/users/{}/reset-password", realm.person("alice").await?.id));
@@ -32,7 +32,7 @@ async fn password_blacklist_rejects_listed_passwords_and_follows_its_file() -> R
         admin(&keyraft, Method::PUT, &reset, json!({ "type": "password", "value": password })).await
     };
 
-    for password in ["first", "FIRST", "äpfel", "last"] {
+    for password in ["first", "FIRST", "äpfel", "padded", "padded ", "last"] {
         assert_eq!(set(password).await?.refusal(), LISTED, "{password}");
     }
     assert_eq!(set("first and last").await?.status, 204);
@@ -73,10 +73,15 @@ async fn password_blacklist_policy_accepts_only_files_in_the_configured_folder()
     std::fs::create_dir_all(data.join("lists/folder"))?;
     std::fs::write(data.join("lists/inside.txt"), "a")?;
     std::fs::write(data.join("outside.txt"), "a")?;
+    std::fs::write(data.join("lists/utf16.txt"), b"\xff\xfea\0")?;
 
-    for (name, status) in
-        [("../outside.txt", 400), ("missing.txt", 400), ("folder", 400), ("inside.txt", 204)]
-    {
+    for (name, status) in [
+        ("../outside.txt", 400),
+        ("missing.txt", 400),
+        ("folder", 400),
+        ("utf16.txt", 400),
+        ("inside.txt", 204),
+    ] {
         let policy = json!({ "passwordPolicy": format!("passwordBlacklist({name})") });
         let answer = admin(&keyraft, Method::PUT, "/admin/realms/master", policy).await?;
         assert_eq!(answer.status, status, "{name}: {answer:?}");

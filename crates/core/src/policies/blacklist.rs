@@ -44,6 +44,9 @@ pub enum BlacklistError {
     /// The file exceeds a limit.
     #[error("has more than {} MiB or {MAX_PASSWORDS} lines", MAX_BYTES >> 20)]
     TooLarge,
+    /// The file starts with a UTF-16 byte order mark. Read as UTF-8, it would match no password.
+    #[error("is UTF-16; save it as UTF-8")]
+    Utf16,
     /// Reading failed.
     #[error("cannot be read ({0})")]
     Unreadable(io::ErrorKind),
@@ -156,10 +159,19 @@ fn read(path: &Path) -> Result<BloomFilter, BlacklistError> {
 fn for_each_password(mut file: &File, mut visit: impl FnMut(&str)) -> Result<(), BlacklistError> {
     file.rewind()?;
     let (mut reader, mut line) = (BufReader::new(file.take(MAX_BYTES + 1)), Vec::new());
+    if matches!(reader.fill_buf()?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
+        return Err(BlacklistError::Utf16);
+    }
     while reader.read_until(b'\n', &mut line)? > 0 {
         let text = String::from_utf8_lossy(&line);
         let passwords = text.trim_start_matches('\u{feff}').split(['\r', '\n']);
-        passwords.filter(|password| !password.is_empty()).for_each(&mut visit);
+        for password in passwords.filter(|password| !password.is_empty()) {
+            visit(password);
+            // Spaces around an entry may belong to the password, or be left over from editing the file.
+            if password.trim() != password {
+                visit(password.trim());
+            }
+        }
         line.clear();
     }
     if reader.get_ref().limit() == 0 { Err(BlacklistError::TooLarge) } else { Ok(()) }
