@@ -17,6 +17,7 @@ mod data;
 mod database;
 mod eligibility;
 mod faults;
+mod flows;
 mod load;
 mod login;
 mod members;
