@@ -47,6 +47,8 @@ pub struct UserImage {
     pub consents: Vec<Consent>,
     /// A password in clear that an import brought, to be hashed before it is written.
     pub password: Option<Secret>,
+    /// The number of credentials that the import listed before that password.
+    pub password_position: usize,
     /// Whether another user has his address too, from a time when the realm allowed that.
     pub shares_email: bool,
 }

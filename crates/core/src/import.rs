@@ -227,7 +227,8 @@ pub(crate) async fn hash_password(
         secret_data: hash.secret_data(),
         ..Credential::default()
     };
-    entry.credentials.insert(0, credential);
+    // The order of credentials decides which alternative a flow prefers.
+    entry.credentials.insert(entry.password_position.min(entry.credentials.len()), credential);
     for (place, credential) in (1..).zip(&mut entry.credentials) {
         credential.priority = 10 * place;
     }

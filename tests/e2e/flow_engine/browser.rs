@@ -171,3 +171,20 @@ async fn essential_acr_is_refused_before_a_required_action() -> Result<()> {
     );
     Ok(())
 }
+
+#[tokio::test]
+async fn flow_prefers_the_credential_that_an_import_lists_first() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let data = json!({ "subType": "totp", "digits": 6, "period": 30, "algorithm": "HmacSHA1" });
+    let otp =
+        json!({ "type": "otp", "secretData": r#"{"value":"secret"}"#, "credentialData": data.to_string() });
+    let credentials = json!([otp, { "type": "password", "value": "in clear text" }]);
+    let users = json!({ "users": [{ "username": "alice", "enabled": true, "credentials": credentials }] });
+    let realm = realm_with(&keyraft, &[("browserFlow", "R user, R { A pw, A otp }")], users).await?;
+    let (shop, mut agent) = (Shop::open(&realm, "shop").await?, Agent::new(&keyraft));
+
+    let page = agent.open(&shop.authorize(&[])?).await?;
+
+    assert!(submit(&mut agent, &page, &[("username", "alice")]).await?.form()?.has("otp"));
+    Ok(())
+}

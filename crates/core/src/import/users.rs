@@ -214,6 +214,7 @@ fn credentials(
             && !clear.is_empty()
         {
             image.password = Some(Secret::new(clear.as_str()));
+            image.password_position = image.credentials.len();
             continue;
         }
         for name in ["value", "temporary"] {
