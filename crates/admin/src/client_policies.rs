@@ -27,7 +27,7 @@ impl From<Violation> for Error {
     }
 }
 
-/// What conditions know about the caller of an operation that creates or updates a client.
+/// The caller of a client creation or update, as conditions see it.
 pub(crate) async fn updater(cx: &Context) -> Result<Updater, Error> {
     let (source, server_url) = (Source::AdminApi(&cx.asker), cx.origin.realm_base(&cx.realm.realm));
     Ok(cx.core.client_updater(&cx.realm, source, cx.origin.client_ip, server_url).await?)

@@ -19,7 +19,7 @@ use crate::{Core, Error, RealmView};
 /// The `error` of an event about a request that a limit refused.
 pub const EVENT_ERROR: &str = "rate_limited";
 
-/// What is being limited. Each action has counters of its own, so a flood of one does not block another.
+/// The action that is limited. Each action has counters of its own, so a flood of one does not block another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
     Login,

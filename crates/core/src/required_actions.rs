@@ -17,7 +17,7 @@ pub fn unknown_providers(actions: &[RequiredAction]) -> impl Iterator<Item = &st
     ids.map(String::as_str).filter(|id| Provider::find(ACTIONS, id).is_none())
 }
 
-/// How long a user must wait before the verification email is sent again.
+/// The time that must pass before the verification email is sent again.
 pub fn resend_cooldown(actions: &[RequiredAction]) -> DurationMs {
     let action = actions.iter().find(|action| action.alias == Action::VerifyEmail.alias());
     let configured = action.and_then(|action| action.config.get("emailResendCooldownSeconds")?.parse().ok());

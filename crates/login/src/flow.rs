@@ -38,7 +38,7 @@ pub struct Progress {
     pub chosen: BTreeMap<FlowId, FlowId>,
 }
 
-/// What a flow needs next.
+/// The next step of a flow.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// An answer from the user.

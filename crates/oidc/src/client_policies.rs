@@ -16,7 +16,7 @@ pub(crate) struct PolicyCheck<'a> {
     asked: &'a Asked,
     client: &'a Client,
     params: &'a Params,
-    /// What the executors have asked for so far.
+    /// The effects of the executors that have run so far.
     pub(crate) effects: Effects,
 }
 

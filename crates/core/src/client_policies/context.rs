@@ -44,7 +44,7 @@ pub struct Authorization<'a> {
     pub effective: Parameters<'a>,
     /// The claims of its request object.
     pub request_object: Option<Parameters<'a>>,
-    /// What it asks for.
+    /// The operation that is requested.
     pub response_type: ResponseType,
     /// The verified redirect URI.
     pub redirect_uri: &'a str,
@@ -121,7 +121,7 @@ pub enum Event<'a> {
     FrontChannelLogout,
 }
 
-/// What conditions and executors know about a request.
+/// A request, as conditions and executors see it.
 #[derive(Clone, Copy, Debug)]
 pub struct Context<'a> {
     /// The realm.
@@ -160,7 +160,7 @@ impl<'a> Context<'a> {
         self.client.filter(|_| !is_hidden)
     }
 
-    /// Who creates or updates a client.
+    /// The caller of a client creation or update.
     pub(super) fn updater(&self) -> Option<&'a Updater> {
         match self.event {
             Event::Register(change) | Event::Update(change) => Some(change.updater),
@@ -175,7 +175,7 @@ impl<'a> Context<'a> {
     }
 }
 
-/// What executors ask the endpoint to do differently for this request.
+/// The changes that executors make to the handling of this request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is set by a different executor")]
 pub struct Effects {

@@ -21,7 +21,7 @@ pub(super) fn is_global_profile(name: &str) -> bool {
     GLOBAL_PROFILES.iter().any(|profile| profile.name == name)
 }
 
-/// How the votes of a policy's conditions are counted.
+/// The rule for counting the votes of a policy's conditions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
     /// The policy applies if no condition votes no and at least one votes yes.

@@ -8,10 +8,10 @@ use serde_json::Value;
 use super::{ClientChange, Context, Effects, Event, Violation, conditions::Condition, proposal::Proposal};
 use crate::{Core, Error, RealmView, authority::Asker, authz, clients};
 
-/// How long resolving the host names of all conditions may take.
+/// The timeout for resolving the host names of all conditions.
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How the caller who creates or updates a client authenticated.
+/// The authentication method of the caller who creates or updates a client.
 #[derive(Clone, Copy, Debug)]
 pub enum Source<'a> {
     /// With an access token at the admin API.
@@ -26,7 +26,7 @@ pub enum Source<'a> {
     Anonymous,
 }
 
-/// What conditions know about the caller who creates or updates a client.
+/// The caller of a client creation or update, as conditions see it.
 #[derive(Debug, Default)]
 pub struct Updater {
     /// Keycloak's name for the [`Source`].

@@ -107,7 +107,7 @@ pub struct Provider {
     pub credential: Option<&'static str>,
     /// The required action that enrols a user who lacks the credential, if the step is required.
     pub enrolment: Option<&'static str>,
-    /// What passing the step verifies: a credential type, [`EMAIL`] or [`NEW_ACCOUNT`].
+    /// The thing that the step verifies: a credential type, [`EMAIL`] or [`NEW_ACCOUNT`].
     pub verifies: Option<&'static str>,
 }
 

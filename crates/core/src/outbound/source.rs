@@ -2,7 +2,7 @@
 
 use keyraft_model::Client;
 
-/// Who chose a URL or host. It determines which networks the connection may reach.
+/// The party that chose a URL or host. It determines which networks the connection may reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum UrlSource {
     /// The server's configuration, or a constant in the code.

@@ -157,7 +157,7 @@ async fn password_fault(
     Some(Fault { field: "password".into(), message: violation.key.into(), params })
 }
 
-/// What the events of a registration say of it.
+/// The details of a registration's events.
 fn told(given: &MultiAttributes) -> Vec<(&'static str, String)> {
     let names = [
         ("username", "username"),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use keyraft_core::{RealmView, UserRecord};
 
-/// What is known about the realm, the user and the request. The caller loads it, so the interpreter needs no I/O.
+/// The realm, the user and the request. The caller loads them, so the interpreter needs no I/O.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
     /// The realm.

@@ -117,7 +117,7 @@ fn said<'a>(
     }
 }
 
-/// Who is asked: the name that was typed, or that of who is signed in.
+/// The typed username, or else that of the signed-in user.
 pub(crate) fn name_of(journey: &Journey) -> &str {
     let signed_in = journey.user.as_ref().map_or("", |user| &user.user.username);
     if journey.tab.attempted.is_empty() { signed_in } else { &journey.tab.attempted }

@@ -220,7 +220,7 @@ fn check_times<'c>(
     Ok((jti, DurationMs::from_secs(left.saturating_add(2 * SKEW_SECS))))
 }
 
-/// How far in the future `exp` may be.
+/// The longest time until `exp`.
 fn max_lifespan_secs(client: &Client) -> i64 {
     let most = client.attribute_number("token.endpoint.auth.signing.max.exp").filter(|secs| *secs > 0);
     most.map_or(MAX_LIFESPAN_SECS, |most| most.saturating_add(SKEW_SECS).min(MAX_LIFESPAN_SECS))

@@ -23,7 +23,7 @@ pub(crate) enum Password {
     AfterVerification,
 }
 
-/// What a registration form consists of.
+/// The parts of a registration form.
 #[derive(Default)]
 pub(crate) struct Parts<'a> {
     pub(crate) creates_user: bool,
