@@ -31,7 +31,8 @@ async fn assess(
     Json(body): Json<Value>,
 ) -> Json<Value> {
     let token = body["event"]["token"].as_str().unwrap_or_default();
-    let is_ours = project == "shop" && query["key"] == "k&y" && body["event"]["siteKey"] == "site";
+    let is_ours =
+        project == "shop" && query["key"] == "enterprise-k3y&x" && body["event"]["siteKey"] == "site";
     Json(json!({
         "event": body["event"],
         "tokenProperties": {
@@ -64,7 +65,7 @@ async fn recaptcha_lets_only_a_verified_token_register() -> Result<()> {
     ];
     let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;
     let classic = "registration-recaptcha-action(site.key=site;secret.key=s3cret;useRecaptchaNet=true)";
-    let enterprise = "registration-recaptcha-enterprise(project.id=shop;site.key=site;api.key=k&y;score.threshold=0.7;action=signup;recaptcha.v3=true)";
+    let enterprise = "registration-recaptcha-enterprise(project.id=shop;site.key=site;api.key=enterprise-k3y&x;score.threshold=0.7;action=signup;recaptcha.v3=true)";
     let cases = [
         (classic, "https://www.recaptcha.net/recaptcha/api.js?hl=en", true),
         (enterprise, "https://www.google.com/recaptcha/enterprise.js?hl=en", true),
@@ -77,7 +78,7 @@ async fn recaptcha_lets_only_a_verified_token_register() -> Result<()> {
         let shop = Shop::open(&realm, "shop").await?;
         let page = Agent::new(&keyraft).open(&shop.authorize(&[("prompt", "create")])?).await?;
         assert_page(&page, 200, shown);
-        assert!(!page.body.contains("s3cret") && !page.body.contains("k&"), "{}", page.body);
+        assert!(!page.body.contains("s3cret") && !page.body.contains("enterprise-k3y"), "{}", page.body);
 
         let refusal = if is_configured { "Invalid Recaptcha" } else { shown };
         for token in ["", "forged", "bot", "other-action", "outage"] {
