@@ -44,7 +44,7 @@ pub struct Authorization<'a> {
     pub effective: Parameters<'a>,
     /// The claims of its request object.
     pub request_object: Option<Parameters<'a>>,
-    /// The operation that is requested.
+    /// The requested response type.
     pub response_type: ResponseType,
     /// The verified redirect URI.
     pub redirect_uri: &'a str,
