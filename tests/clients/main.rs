@@ -9,12 +9,14 @@
     reason = "tests read their files themselves; nothing here serves requests"
 )]
 
+mod admin_tools;
 mod apache;
 mod authlib;
 mod in_the_browser;
 mod keycloak_crate;
 mod keycloak_node;
 mod keycloak_python;
+mod oauth2_proxy;
 mod openid_client;
 mod openidconnect;
 mod schemathesis;

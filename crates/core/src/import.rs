@@ -25,17 +25,16 @@ use crate::{
     image::{RealmImage, Representation, UserImage},
     key_rotation, passwords,
     policies::password::PasswordPolicy,
-    settings::aliases,
 };
 
 mod batch;
 mod build;
 mod clients;
+pub mod complete;
 mod components;
 pub mod files;
 mod flows;
 mod groups;
-mod legacy;
 mod literals;
 mod names;
 mod organizations;
@@ -130,17 +129,14 @@ pub(crate) async fn image(
     now: UnixMs,
     progress: &Progress,
 ) -> Result<(RealmImage, Report), Error> {
-    let lacks_keys = contents::lacks_keys(&given) && !given.contains_key("privateKey");
     let literals = literals::remaining(&given);
-    let contradicting = aliases::apply(&mut given, None)?;
-    legacy::renew(&mut given);
-    contents::complete(&mut given);
-    legacy::place_templates(&mut given);
+    let completion = complete::realm(&mut given)?;
     let (mut image, mut findings) = build::realm(given, now)?;
     key_rotation::period(&image.parts.realm)?;
     crate::abuse_limits::check_settings(&image.parts.realm)?;
     findings.literals = literals;
-    findings.contradicting = contradicting;
+    let lacks_keys = completion.lacks_keys;
+    findings.completion = completion;
     if lacks_keys {
         let realm = &image.parts.realm;
         let secs = u64::try_from(now.secs()).unwrap_or(0);

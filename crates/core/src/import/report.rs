@@ -12,6 +12,7 @@ mod unread;
 
 use std::{collections::BTreeMap, fmt};
 
+use super::complete::Completion;
 use crate::image::RealmImage;
 
 /// Names of a few users are enough to find the rest.
@@ -28,8 +29,8 @@ pub(super) struct Findings {
     pub(super) kept: Vec<String>,
     /// Placeholders that nobody replaced, by path.
     pub(super) literals: Vec<String>,
-    /// Realm attributes that contradict the field that they stand for.
-    pub(super) contradicting: Vec<String>,
+    /// The result of migrating and completing the representation.
+    pub(super) completion: Completion,
     /// Left out, because it names what is not there.
     pub(super) dropped: Vec<String>,
     /// Made, because it is held and was not there.
@@ -59,6 +60,8 @@ pub struct Report {
     pub unbuilt: Vec<String>,
     /// What was configured and is not built, and refuses nobody: each line says what happens without it.
     pub ignored: Vec<String>,
+    /// The changes that were made because an older Keycloak wrote the file.
+    pub migrated: Vec<String>,
     /// Placeholders of variables that nobody replaced, by path: they were taken to the letter.
     pub literals: Vec<String>,
     /// What names something that is not there, and was left out.
@@ -93,7 +96,8 @@ impl Report {
         policies::registration_policies(image, &mut unbuilt);
         profile::profile(image, &mut unbuilt);
         mappers::mappers(image, &mut unbuilt, &mut ignored);
-        settings::realm(image, &findings.contradicting, &mut unbuilt, &mut ignored);
+        settings::realm(image, &findings.completion.contradicting, &mut unbuilt, &mut ignored);
+        ignored.extend(findings.completion.ignored);
         let mut kept = findings.kept;
         unread::unread(image, &mut kept);
         Self {
@@ -101,6 +105,7 @@ impl Report {
             outcome,
             unbuilt,
             ignored,
+            migrated: findings.completion.migrated,
             literals: findings.literals,
             dropped: findings.dropped,
             made: findings.made,
@@ -116,6 +121,7 @@ impl Report {
             outcome: Outcome::Skipped,
             unbuilt: Vec::new(),
             ignored: Vec::new(),
+            migrated: Vec::new(),
             literals: Vec::new(),
             dropped: Vec::new(),
             made: Vec::new(),
@@ -139,6 +145,7 @@ impl fmt::Display for Report {
         for (title, lines) in [
             ("  NOT BUILT in this release; whoever depends on it is refused:", &self.unbuilt),
             ("  NOT BUILT in this release; nobody is refused, things go on without it:", &self.ignored),
+            ("  migrated, because an older Keycloak wrote the file:", &self.migrated),
             (
                 "  placeholders taken to the letter; set the variables and list them in KEYRAFT_IMPORT_VARIABLES:",
                 &self.literals,

@@ -132,6 +132,7 @@ pub(super) fn add_service_accounts(
 }
 
 fn user(mut given: Rest, path: &str, names: &mut Names, now: UnixMs) -> Result<UserImage, Error> {
+    super::complete::user(&mut given);
     give_id(&mut given);
     lists_in(&mut given, "attributes");
     let username = lower(text(&given, "username", path)?);

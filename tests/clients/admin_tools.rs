@@ -1,0 +1,1 @@
+//! keycloak-config-cli, gocloak and `kcadm.sh`.

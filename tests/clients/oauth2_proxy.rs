@@ -1,0 +1,1 @@
+//! oauth2-proxy in front of a page.

@@ -1,0 +1,1 @@
+//! Admin API behaviour that administration tools depend on.

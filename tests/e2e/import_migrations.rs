@@ -1,0 +1,1 @@
+//! Import of files that older Keycloak versions wrote.

@@ -1,0 +1,1 @@
+//! Formats, values and sizes of realm files.
