@@ -3,7 +3,7 @@
 mod backups;
 mod files;
 mod secrets;
-mod site;
+pub(crate) mod site;
 
 use anyhow::Result;
 use serde_json::{Value, json};

@@ -40,6 +40,7 @@ mod names;
 mod organizations;
 pub mod partial;
 mod progress;
+pub mod repair;
 mod report;
 mod roles;
 mod scopes;

@@ -79,6 +79,7 @@ pub(crate) async fn open(
         begin(&loops, "schema", &core, catch_up);
         false
     } else {
+        crate::commands::warn_of_lockout(&core.store).await?;
         crate::commands::first_start(&core, config, import, time(&core).await?).await?
     };
     // They end when the store is closed.

@@ -57,6 +57,8 @@ pub(crate) enum Command {
     Apply(Apply),
     /// Export realms to files, secrets in clear: a backup, or a way to Keycloak.
     Export(Export),
+    /// Run Keycloak's migrations on realms that were imported without them. The server may keep running.
+    Repair(RepairRealms),
 }
 
 /// Options of `start` and `start-dev`.
@@ -238,6 +240,23 @@ pub(crate) enum ClusterVerb {
         #[command(flatten)]
         settings: Settings,
     },
+}
+
+/// Options of `repair`.
+#[derive(Debug, Args)]
+pub(crate) struct RepairRealms {
+    /// The realm to repair (default: all realms).
+    #[arg(long)]
+    pub(crate) realm: Option<String>,
+    /// The Keycloak version that wrote the imported file (default: judge by the realm's contents).
+    #[arg(long, value_name = "VERSION", requires = "realm")]
+    pub(crate) from: Option<keyraft_core::import::complete::Version>,
+    /// Print the changes without making them.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// The settings.
+    #[command(flatten)]
+    pub(crate) settings: Settings,
 }
 
 /// Options of `import`.

@@ -14,23 +14,23 @@ use crate::{
 const KEY: &str = "5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed";
 
 /// A working folder with `data` in it, and a database.
-pub(super) struct Site {
+pub(crate) struct Site {
     folder: Folder,
     database: Option<(Database, String)>,
 }
 
 impl Site {
-    pub(super) fn new() -> Result<Self> {
+    pub(crate) fn new() -> Result<Self> {
         let database = Database::of_this_test()?;
         let url = database.as_ref().map(Database::url);
         Ok(Self { folder: Folder::new()?, database: database.zip(url) })
     }
 
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    pub(super) fn write(&self, name: &str, contents: &Value) -> Result<()> {
+    pub(crate) fn write(&self, name: &str, contents: &Value) -> Result<()> {
         let path = self.path(name);
         std::fs::create_dir_all(path.parent().context("no folder")?)?;
         Ok(std::fs::write(path, contents.to_string())?)
@@ -42,7 +42,7 @@ impl Site {
     }
 
     /// What a command says that must end with `code`; `more` is set in its environment.
-    pub(super) fn ends(&self, code: i32, line: &str, more: &[(&str, &str)]) -> Result<String> {
+    pub(crate) fn ends(&self, code: i32, line: &str, more: &[(&str, &str)]) -> Result<String> {
         let mut command = binary();
         command.args(line.split(' ')).current_dir(self.folder.path()).envs(self.settings(more));
         let (end, said) = ended(&mut command)?;
@@ -51,22 +51,22 @@ impl Site {
     }
 
     /// What a command says that must succeed.
-    pub(super) fn run(&self, line: &str) -> Result<String> {
+    pub(crate) fn run(&self, line: &str) -> Result<String> {
         self.ends(0, line, &[])
     }
 
-    pub(super) fn import(&self, realm: &Value) -> Result<String> {
+    pub(crate) fn import(&self, realm: &Value) -> Result<String> {
         self.write("in.json", realm)?;
         self.run("import --file in.json")
     }
 
-    pub(super) fn export(&self, realm: &str) -> Result<Value> {
+    pub(crate) fn export(&self, realm: &str) -> Result<Value> {
         self.run(&format!("export --realm {realm} --file out.json"))?;
         Ok(serde_json::from_slice(&std::fs::read(self.path("out.json"))?)?)
     }
 
     /// All that a thief of the database would have.
-    pub(super) fn stored(&self) -> Result<String> {
+    pub(crate) fn stored(&self) -> Result<String> {
         let mut all = String::new();
         if let Some((database, _)) = &self.database {
             for table in database.rows("SELECT tablename FROM pg_tables WHERE schemaname = 'public'")? {
@@ -83,13 +83,13 @@ impl Site {
     }
 
     /// Starts the server, which imports what is in `data/import`.
-    pub(super) async fn start(&self, more: &[(&str, &str)]) -> Result<Server> {
+    pub(crate) async fn start(&self, more: &[(&str, &str)]) -> Result<Server> {
         Server::start_with(&self.folder, &["--import-realm"], &self.settings(more)).await
     }
 }
 
 /// What a realm answers to a name and a password.
-pub(super) async fn sign_in(server: &Server, realm: &str, name: &str, password: &str) -> Result<u16> {
+pub(crate) async fn sign_in(server: &Server, realm: &str, name: &str, password: &str) -> Result<u16> {
     let form =
         [("grant_type", "password"), ("client_id", "admin-cli"), ("username", name), ("password", password)];
     let token = format!("{}/realms/{realm}/protocol/openid-connect/token", server.base);

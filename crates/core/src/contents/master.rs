@@ -2,11 +2,18 @@
 
 use serde_json::{Value, json};
 
-use super::{CLIENT_ROLES, MASTER, client_roles, complete, list, realm_roles};
+use super::{
+    CLIENT_ROLES, MASTER,
+    edit::{self, list},
+    roles::{self, RoleName},
+};
 use crate::image::Representation;
 
 /// The client whose roles an administrator of a realm may hold inside that realm.
 const ADMIN_ROLES_OF: &str = "realm-management";
+
+/// The role that includes every admin role of every realm.
+const ADMIN: RoleName<'static> = (None, "admin");
 
 /// The representation of `master`, complete.
 pub(super) fn representation() -> Representation {
@@ -22,30 +29,36 @@ pub(super) fn representation() -> Representation {
     ] {
         given.insert(name.into(), value);
     }
-    let (client, roles) = admin_client(MASTER);
-    let names: Vec<_> = roles.iter().filter_map(|role| role["name"].as_str()).map(str::to_owned).collect();
-    list(&mut given, "clients").push(client);
-    client_roles(&mut given).insert("master-realm".into(), Value::Array(roles));
-    realm_roles(&mut given).push(json!({
-        "name": "admin",
-        "description": "${role_admin}",
-        "composites": {"realm": ["create-realm"], "client": {"master-realm": names}}
-    }));
-    complete(&mut given);
+    super::complete(&mut given);
     given
 }
 
-/// Adds the roles without which nobody could govern, where a `master` comes without them.
-pub(super) fn complete_roles(given: &mut Representation) {
-    let roles = realm_roles(given);
-    for role in [
-        json!({"name": "admin", "description": "${role_admin}", "composites": {"realm": ["create-realm"]}}),
-        json!({"name": "create-realm", "description": "${role_create-realm}"}),
-    ] {
-        if !roles.iter().any(|own| own["name"] == role["name"]) {
-            roles.push(role);
+/// Adds the roles of `master`, and the client that holds its own admin roles.
+pub(super) fn complete(given: &mut Representation) {
+    edit::add(list(given, "clients"), "clientId", admin_client(MASTER).0);
+    let added = ["admin", "create-realm"].map(|name| {
+        roles::add(given, None, json!({"name": name, "description": format!("${{role_{name}}}")}))
+    });
+    if added.contains(&true) {
+        roles::include(given, ADMIN, (None, "create-realm"));
+    }
+    complete_admin_roles(given);
+}
+
+/// Adds the admin roles that the `<realm>-realm` clients lack. Returns whether there were any.
+pub(super) fn complete_admin_roles(given: &mut Representation) -> bool {
+    let mut added = false;
+    let ids =
+        list(given, "clients").iter().filter_map(|client| client["clientId"].as_str().map(str::to_owned));
+    for id in ids.collect::<Vec<_>>() {
+        let Some(realm) = id.strip_suffix("-realm") else { continue };
+        // An application's client may have such a name too.
+        if realm == MASTER || roles::exists(given, (Some(&id), "manage-realm")) {
+            added |= roles::add_admin_roles(given, &id, admin_client(realm).1, ADMIN);
+            super::clients::mark_realm_client(given, &id);
         }
     }
+    added
 }
 
 /// The client `<realm>-realm` of `master` and its roles, whose holders govern `realm`.

@@ -1,10 +1,27 @@
 //! Turns the representation in a file into the complete representation of the realm that Keycloak makes of it.
+//!
+//! The order is Keycloak's: deprecated fields are converted, the built-in objects are merged in, and then the migrations
+//! run that are newer than the file's `keycloakVersion`. A file without a version is not migrated.
 
 use keyraft_model::Rest;
+use serde_json::Value;
 
-use crate::{Error, contents, image::Representation, settings::aliases};
+use crate::{
+    Error,
+    contents::{self, edit},
+    image::Representation,
+    settings::aliases,
+};
 
+mod components;
+mod implied;
 mod legacy;
+mod migrations;
+mod version;
+
+pub(super) use legacy::action_name;
+pub(super) use migrations::is_old_admin_client;
+pub use version::{NotAVersion, Version};
 
 /// The findings of [`realm`].
 #[derive(Debug, Default)]
@@ -19,25 +36,63 @@ pub struct Completion {
     pub migrated: Vec<String>,
 }
 
-/// Migrates a realm's representation and adds the built-in objects that it lacks.
+/// Migrates a realm's representation and adds the built-in objects that it lacks. A second call changes nothing.
 ///
 /// Of the users it reads only service accounts; the others may be absent, and each goes through [`user`].
 ///
 /// # Errors
 /// [`Error::Invalid`] with the JSON path of a value that cannot be used.
 pub fn realm(given: &mut Representation) -> Result<Completion, Error> {
-    let lacks_keys = contents::lacks_keys(given) && !given.contains_key("privateKey");
-    let contradicting = aliases::apply(given, None)?;
-    legacy::renew(given);
+    let mut completion = Completion { contradicting: aliases::apply(given, None)?, ..Completion::default() };
+    let stated = edit::text(given, "keycloakVersion");
+    let version = stated.and_then(|stated| stated.parse::<Version>().ok());
+    if let (Some(stated), None) = (stated, version) {
+        completion.ignored.push(format!("keycloakVersion {stated:?} is not a version; nothing was migrated"));
+    }
+    legacy::convert(given);
+    completion.migrated = convert_stored(given);
+    components::realm_key(given);
+    completion.lacks_keys = contents::lacks_keys(given);
+    // An export of this release must import unchanged, and what it omits means the same.
+    let is_older = version.is_none_or(|version| version < Version::current());
+    if is_older {
+        implied::before_completion(given);
+    }
     contents::complete(given);
     legacy::place_templates(given);
-    Ok(Completion { lacks_keys, contradicting, ..Completion::default() })
+    if is_older {
+        implied::after_completion(given);
+    }
+    if let Some(version) = version.filter(|_| is_older) {
+        completion.migrated.extend(migrations::run(given, Some(version)));
+        edit::set(given, "keycloakVersion", crate::export::VERSION);
+    }
+    Ok(completion)
+}
+
+/// Migrates the export of a realm that was stored unmigrated, and returns a line for each change.
+///
+/// Without a version, the migrations run whose effect is missing from the realm.
+pub(super) fn stored_realm(export: &mut Representation, version: Option<Version>) -> Vec<String> {
+    let mut migrated = convert_stored(export);
+    migrated.extend(migrations::run(export, version));
+    migrated
+}
+
+/// Converts the deprecated forms that a stored realm can have too.
+fn convert_stored(given: &mut Representation) -> Vec<String> {
+    let changes = [
+        (legacy::required_actions(given), "renamed required actions, such as terms_and_conditions"),
+        (components::user_federation(given), "turned userFederationProviders into components"),
+    ];
+    changes.into_iter().filter(|(changed, _)| *changed).map(|(_, change)| change.to_owned()).collect()
 }
 
 /// Renames the required actions of a user's representation as Keycloak does on import.
 pub fn user(given: &mut Rest) {
-    let actions = given.get_mut("requiredActions").and_then(serde_json::Value::as_array_mut);
-    for action in actions.into_iter().flatten().filter(|action| **action == "terms_and_conditions") {
-        *action = "TERMS_AND_CONDITIONS".into();
+    for action in given.get_mut("requiredActions").and_then(Value::as_array_mut).into_iter().flatten() {
+        if let Some(current) = action.as_str().and_then(action_name) {
+            *action = current.into();
+        }
     }
 }

@@ -40,7 +40,11 @@ pub(super) fn run(verb: BootstrapVerb) -> anyhow::Result<()> {
     super::runtime(&config)?.block_on(async {
         let (store, hasher) = offline::open(&config).await?;
         offline::make_master(&store, &hasher, &FirstAdmin::default()).await?;
-        let added = bootstrap::add_admin(&store, &hasher, &first, offline::now()).await;
+        let added = async {
+            super::repair::unlock_master(&store).await?;
+            anyhow::Ok(bootstrap::add_admin(&store, &hasher, &first, offline::now()).await?)
+        };
+        let added = added.await;
         store.close().await;
         added.context("no administrator was made")
     })?;

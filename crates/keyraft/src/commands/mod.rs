@@ -9,9 +9,11 @@ mod doctor;
 mod export;
 mod import;
 mod offline;
+mod repair;
 mod start;
 
 pub(crate) use import::first_start;
+pub(crate) use repair::warn_of_lockout;
 
 use anyhow::Context as _;
 use tokio::runtime::{Builder, Runtime};
@@ -37,6 +39,7 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         Command::Apply(options) => apply::run(&options),
         Command::Export(options) => export::run(options),
         Command::Import(options) => import::run(options),
+        Command::Repair(options) => repair::run(options),
     }
 }
 

@@ -1,28 +1,68 @@
-//! What older servers' exports say in other words, said as today.
+//! Converts the deprecated fields and names that Keycloak accepts in a file of any version.
 
 use keyraft_model::Rest;
 use serde_json::{Value, json};
 
-use crate::image::Representation;
+use crate::{
+    contents::{edit, flows},
+    image::Representation,
+};
 
-/// Renews a representation, before it is completed.
-pub(super) fn renew(given: &mut Representation) {
+/// The required actions whose names are matched without regard to case. Before Keycloak 21 the last was lower case.
+const UPPER_CASE_ACTIONS: [&str; 8] = [
+    "VERIFY_EMAIL",
+    "UPDATE_PROFILE",
+    "CONFIGURE_TOTP",
+    "CONFIGURE_RECOVERY_AUTHN_CODES",
+    "UPDATE_PASSWORD",
+    "VERIFY_PROFILE",
+    "UPDATE_EMAIL",
+    "TERMS_AND_CONDITIONS",
+];
+
+/// Converts a representation before it is completed.
+pub(super) fn convert(given: &mut Representation) {
     old_clients(given);
-    if !given.contains_key("keycloakVersion") {
-        if let Some(lifespan) = given.get("accessCodeLifespanUserAction").cloned() {
-            given.entry("actionTokenGeneratedByUserLifespan").or_insert(lifespan);
+    for client in edit::each(given, "clients") {
+        if let Some(only) = client.shift_remove("directGrantsOnly").as_ref().and_then(Value::as_bool) {
+            edit::set(client, "standardFlowEnabled", !only);
+            edit::set(client, "directAccessGrantsEnabled", only);
         }
-        each(given, "clients", |client| {
-            // Before there was such a list, a client was sent anywhere that it may be sent after login.
-            let attributes = client.entry("attributes").or_insert_with(|| json!({}));
-            if let Value::Object(attributes) = attributes {
-                attributes.entry("post.logout.redirect.uris").or_insert(json!("+"));
-            }
-        });
+    }
+    if let Some(lifespan) = given.get("accessCodeLifespanUserAction").cloned() {
+        given.entry("actionTokenGeneratedByUserLifespan").or_insert(lifespan);
     }
     applications(given);
     templates(given);
     optional_executions(given);
+}
+
+/// The current name of a required action, if it differs.
+pub(crate) fn action_name(name: &str) -> Option<&'static str> {
+    UPPER_CASE_ACTIONS.into_iter().find(|current| current.eq_ignore_ascii_case(name) && *current != name)
+}
+
+/// Renames the realm's required actions. Returns whether any had an old name.
+pub(super) fn required_actions(given: &mut Representation) -> bool {
+    let aliases: Vec<_> =
+        edit::each(given, "requiredActions").filter_map(|action| action.get("alias").cloned()).collect();
+    let mut renamed = false;
+    for action in edit::each(given, "requiredActions") {
+        let current = edit::text(action, "alias").and_then(action_name);
+        // An administrator may have registered the action under its current name as well.
+        if current.is_some_and(|current| aliases.contains(&current.into())) {
+            continue;
+        }
+        for field in ["alias", "providerId"] {
+            if let Some(current) = edit::text(action, field).and_then(action_name) {
+                renamed |= edit::set(action, field, current);
+            }
+        }
+        if edit::text(action, "name") == Some("Configure Totp") {
+            renamed |= edit::set(action, "name", "Configure OTP");
+        }
+    }
+    renamed
 }
 
 /// Applications and OAuth clients are clients; the latter ask for consent.
@@ -32,7 +72,8 @@ fn old_clients(given: &mut Representation) {
         for client in more.iter_mut().filter_map(Value::as_object_mut) {
             rename(client, "name", "clientId");
             if asks {
-                client.entry("consentRequired").or_insert(json!(true));
+                edit::set(client, "consentRequired", true);
+                edit::set(client, "fullScopeAllowed", false);
             }
         }
         if let Value::Array(clients) = given.entry("clients").or_insert_with(|| json!([])) {
@@ -67,7 +108,7 @@ fn rename(members: &mut Rest, old: &str, new: &str) {
 /// Client templates became client scopes; blanks in their names became `_`.
 fn templates(given: &mut Representation) {
     let Some(Value::Array(templates)) = given.remove("clientTemplates") else { return };
-    each(given, "clients", |client| {
+    edit::each(given, "clients").for_each(|client| {
         if let Some(Value::String(name)) = client.remove("clientTemplate") {
             client.insert("_template".into(), json!(name.replace(' ', "_")));
         }
@@ -90,7 +131,7 @@ fn templates(given: &mut Representation) {
             mapping.insert("clientScope".into(), json!(name.replace(' ', "_")));
         }
     };
-    each(given, "scopeMappings", rename);
+    edit::each(given, "scopeMappings").for_each(rename);
     for name in ["applicationScopeMappings", "clientScopeMappings"] {
         if let Some(Value::Object(of_clients)) = given.get_mut(name) {
             for mappings in of_clients.values_mut().filter_map(Value::as_array_mut) {
@@ -111,16 +152,19 @@ pub(super) fn place_templates(given: &mut Representation) {
 /// An `OPTIONAL` execution became a conditional sub-flow: asked of those who have it.
 fn optional_executions(given: &mut Representation) {
     let mut made = Vec::new();
-    each(given, "authenticationFlows", |flow| {
+    edit::each(given, flows::ALL).for_each(|flow| {
         let alias = flow.get("alias").and_then(Value::as_str).unwrap_or_default().to_owned();
-        let executions = flow.get_mut("authenticationExecutions").and_then(Value::as_array_mut);
+        let built_in = edit::is_true(flow.get("builtIn"));
+        let executions = flow.get_mut(flows::EXECUTIONS).and_then(Value::as_array_mut);
         for execution in executions.into_iter().flatten() {
             if execution["requirement"] != "OPTIONAL" {
                 continue;
             }
             let authenticator = execution["authenticator"].as_str().unwrap_or_default().to_owned();
             let below = format!("{alias} - {authenticator} - Conditional");
-            made.push(sub_flow(&below, &authenticator, execution.get("authenticatorConfig")));
+            let mut conditional = sub_flow(&below, execution);
+            conditional["builtIn"] = built_in.into();
+            made.push(conditional);
             *execution = json!({
                 "flowAlias": below,
                 "requirement": "CONDITIONAL",
@@ -129,26 +173,24 @@ fn optional_executions(given: &mut Representation) {
             });
         }
     });
-    if let Some(Value::Array(flows)) = given.get_mut("authenticationFlows") {
+    if let Some(Value::Array(flows)) = given.get_mut(flows::ALL) {
         flows.extend(made);
     }
 }
 
-fn sub_flow(alias: &str, authenticator: &str, config: Option<&Value>) -> Value {
+/// The conditional sub-flow that runs an optional execution for the users who have its credential.
+fn sub_flow(alias: &str, optional: &Value) -> Value {
+    let authenticator = optional["authenticator"].as_str().unwrap_or_default();
+    let mut required = optional.clone();
+    (required["requirement"], required["priority"]) = (json!("REQUIRED"), json!(20));
     json!({
         "alias": alias,
         "description": format!("Flow to determine if the {authenticator} authenticator should be used or not."),
         "providerId": "basic-flow",
         "topLevel": false,
-        "builtIn": true,
         "authenticationExecutions": [
             {"authenticator": "conditional-user-configured", "requirement": "REQUIRED", "priority": 10},
-            {"authenticator": authenticator, "authenticatorConfig": config, "requirement": "REQUIRED", "priority": 20}
+            required
         ]
     })
-}
-
-fn each(given: &mut Representation, list: &str, mut change: impl FnMut(&mut Rest)) {
-    let items = given.get_mut(list).and_then(Value::as_array_mut);
-    items.into_iter().flatten().filter_map(Value::as_object_mut).for_each(&mut change);
 }

@@ -1,0 +1,94 @@
+//! The built-in client scopes.
+
+use serde_json::{Value, json};
+
+use super::{
+    CLIENT_SCOPES, SETTINGS,
+    edit::{self, each, list},
+};
+use crate::image::Representation;
+
+/// The client scope that every realm has, and the role that it requires.
+pub(crate) const OFFLINE_ACCESS: &str = "offline_access";
+
+/// The attribute by which a representation with client scopes of its own asks for the built-in ones too.
+const WITH_BUILT_IN_SCOPES: &str = "CreateDefaultClientScopes";
+
+/// A client's lists of default and optional client scopes, each with the realm's list that it starts from.
+const LISTS: [(&str, &str); 2] = [
+    ("defaultClientScopes", "defaultDefaultClientScopes"),
+    ("optionalClientScopes", "defaultOptionalClientScopes"),
+];
+
+/// Adds all built-in client scopes to a representation without any, and `offline_access` to every other.
+pub(super) fn complete(given: &mut Representation) {
+    let attributes = given.get_mut("attributes").and_then(Value::as_object_mut);
+    let asked = attributes.and_then(|attributes| attributes.shift_remove(WITH_BUILT_IN_SCOPES));
+    let wants_all = edit::is_true(asked.as_ref()) || !given.get("clientScopes").is_some_and(Value::is_array);
+    let mut added = Vec::new();
+    for scope in CLIENT_SCOPES.as_array().into_iter().flatten() {
+        let name = &scope["name"];
+        if (wants_all || name == OFFLINE_ACCESS)
+            && edit::add(list(given, "clientScopes"), "name", scope.clone())
+        {
+            added.push(name);
+        }
+    }
+    for (_, of_realm) in LISTS {
+        let usual = SETTINGS[of_realm].as_array().into_iter().flatten();
+        let names = list(given, of_realm);
+        names.retain(|name| !added.contains(&name));
+        names.extend(usual.filter(|name| added.contains(name)).cloned());
+    }
+    if added.iter().any(|name| *name == OFFLINE_ACCESS) {
+        let mapping = json!({"clientScope": OFFLINE_ACCESS, "roles": [OFFLINE_ACCESS]});
+        edit::add(list(given, "scopeMappings"), "clientScope", mapping);
+    }
+}
+
+/// Adds a built-in client scope to a completed realm, and assigns it to the clients of its protocol that are not
+/// bearer-only, as a default or optional scope like in a new realm. Returns whether it was missing.
+pub(crate) fn add(given: &mut Representation, name: &str) -> bool {
+    let Some(scope) = edit::find(&CLIENT_SCOPES, "name", name) else { return false };
+    if edit::has(given, "clientScopes", "name", name) {
+        return false;
+    }
+    spell_out_assignments(given);
+    list(given, "clientScopes").push(scope.clone());
+    for (of_client, of_realm) in LISTS {
+        let belongs = SETTINGS[of_realm].as_array().is_some_and(|usual| usual.contains(&scope["name"]));
+        let assign = |names: &mut Vec<Value>, is_assigned: bool| {
+            // A reference to the scope from before it existed has no effect.
+            names.retain(|own| own != name);
+            names.extend(is_assigned.then(|| name.into()));
+        };
+        assign(list(given, of_realm), belongs);
+        for client in each(given, "clients") {
+            let applies = scope["protocol"] == protocol(client) && !edit::is_true(client.get("bearerOnly"));
+            assign(list(client, of_client), belongs && applies);
+        }
+    }
+    true
+}
+
+/// Gives the realm's lists to the clients that name no client scopes, so that later changes can tell the two apart.
+pub(crate) fn spell_out_assignments(given: &mut Representation) {
+    let scopes = given.get("clientScopes").cloned().unwrap_or_default();
+    let of_realm = LISTS.map(|(_, of_realm)| edit::strings(given.get(of_realm)));
+    for client in each(given, "clients") {
+        if LISTS.iter().any(|(of_client, _)| client.get(*of_client).is_some_and(Value::is_array)) {
+            continue;
+        }
+        let protocol = protocol(client).to_owned();
+        let applies = |name: &&String| {
+            edit::find(&scopes, "name", name).is_some_and(|scope| scope["protocol"] == protocol)
+        };
+        for ((of_client, _), names) in LISTS.iter().zip(&of_realm) {
+            client.insert((*of_client).into(), names.iter().filter(applies).cloned().collect());
+        }
+    }
+}
+
+fn protocol(client: &Representation) -> &str {
+    edit::text(client, "protocol").unwrap_or("openid-connect")
+}
