@@ -70,12 +70,16 @@ async fn built_in_clients_keep_their_roles_beside_those_of_the_file() -> Result<
 }
 
 #[tokio::test]
-async fn totp_in_required_credentials_requires_otp_of_every_user() -> Result<()> {
+async fn otp_in_required_credentials_requires_otp_of_every_user() -> Result<()> {
     let keyraft = keyraft().await?;
-    let realm = keyraft.realm("required", json!({"requiredCredentials": ["password", "totp"]})).await?;
+    let realm = keyraft.realm("required", json!({"requiredCredentials": ["password", "otp"]})).await?;
     let (shop, ada) = (Shop::open(&realm, "shop").await?, realm.person("ada").await?);
 
-    let in_browser = Agent::new(&keyraft).sign_in_to(&shop.authorize(&[])?, &ada).await?;
+    let mut agent = Agent::new(&keyraft);
+    let mut form = agent.open(&shop.authorize(&[])?).await?.form()?;
+    form.fill("username", "ada");
+    form.fill("password", &ada.password);
+    let in_browser = agent.send(&form).await?;
     let direct =
         shop.token(&[("grant_type", "password"), ("username", "ada"), ("password", &ada.password)]).await?;
 

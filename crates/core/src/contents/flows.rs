@@ -18,16 +18,16 @@ pub(crate) const EXECUTIONS: &str = "authenticationExecutions";
 ///
 /// If the list lacks `password`, Keycloak also disables the password check of the direct grant. Keyraft does not.
 const BY_REQUIRED_CREDENTIAL: [(&str, &str, &str, &str); 6] = [
-    ("totp", "forms", "Browser - Conditional 2FA", "REQUIRED"),
-    ("totp", "Browser - Conditional 2FA", "auth-otp-form", "REQUIRED"),
-    ("totp", "direct grant", "Direct Grant - Conditional OTP", "REQUIRED"),
+    ("otp", "forms", "Browser - Conditional 2FA", "REQUIRED"),
+    ("otp", "Browser - Conditional 2FA", "auth-otp-form", "REQUIRED"),
+    ("otp", "direct grant", "Direct Grant - Conditional OTP", "REQUIRED"),
     (
-        "totp",
+        "otp",
         "Verify Existing Account by Re-authentication",
         "First broker login - Conditional 2FA",
         "REQUIRED",
     ),
-    ("totp", "First broker login - Conditional 2FA", "auth-otp-form", "REQUIRED"),
+    ("otp", "First broker login - Conditional 2FA", "auth-otp-form", "REQUIRED"),
     ("kerberos", "browser", "auth-spnego", "ALTERNATIVE"),
 ];
 

@@ -112,7 +112,6 @@ const MIGRATIONS: &[Migration] = &[
         scopes::add(realm, "service_account")
     })
     .when(is_before_26_7),
-    Migration::new((26, 2, 0), "removed the header X-XSS-Protection", settings::xss_protection).always(),
     Migration::new((26, 3, 0), "added the required action idp_link", |realm| {
         contents::add_required_action(realm, "idp_link")
     })

@@ -18,8 +18,11 @@ const ORGANIZATION: &str = "Organization";
 ///
 /// Since version 8, a flow with a required execution does not run its alternatives.
 pub(super) fn alternatives(realm: &mut Representation) -> bool {
-    let is_required =
-        |execution: &Value| matches!(execution["requirement"].as_str(), Some("REQUIRED" | "CONDITIONAL"));
+    // Keycloak counts conditions too, and so makes every user of the built-in browser flow set up a second factor.
+    let is_required = |execution: &Value| {
+        matches!(execution["requirement"].as_str(), Some("REQUIRED" | "CONDITIONAL"))
+            && !execution["authenticator"].as_str().is_some_and(|name| name.starts_with("conditional-"))
+    };
     let mut made = Vec::new();
     for flow in each(realm, ALL) {
         let alias = edit::text(flow, "alias").unwrap_or_default().to_owned();

@@ -21,11 +21,6 @@ pub(super) fn frame_ancestors(realm: &mut Representation) -> bool {
         && edit::set(headers, name, contents::default_settings()[HEADERS][name].clone())
 }
 
-pub(super) fn xss_protection(realm: &mut Representation) -> bool {
-    object(realm, "attributes").shift_remove("_browser_header.xXSSProtection");
-    object(realm, HEADERS).shift_remove("xXSSProtection").is_some()
-}
-
 pub(super) fn admin_theme(realm: &mut Representation) -> bool {
     matches!(edit::text(realm, "adminTheme"), Some("keycloak" | RED_HAT_THEME))
         && edit::set(realm, "adminTheme", "keycloak.v2")
