@@ -208,7 +208,7 @@ pub async fn holders(
     Ok(holders)
 }
 
-fn from_row(
+pub(crate) fn from_row(
     on: &impl Source,
     realm: &RealmId,
     user: &UserId,

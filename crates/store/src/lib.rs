@@ -84,6 +84,7 @@ pub fn statements() -> Vec<Sql> {
         roles::ALL,
         server_state::ALL,
         users::ALL,
+        users::holdings::ALL,
         users::links::ALL,
         users::search::ALL,
         users::search::sift::ALL,

@@ -25,6 +25,8 @@ statements! {
     LEAVE = "DELETE FROM usr_org WHERE realm_id = $1 AND org_id = $2 AND usr_id = $3";
     LEAVE_ALL = "DELETE FROM usr_org WHERE realm_id = $1 AND org_id = $2";
     COUNT_MEMBERS = "SELECT count(*) FROM usr_org WHERE realm_id = $1 AND org_id = $2";
+    MEMBERS_AFTER = "SELECT (SELECT u.doc FROM usr u WHERE u.realm_id = $1 AND u.id = o.usr_id) FROM usr_org o \
+                     WHERE o.realm_id = $1 AND o.org_id = $2 AND o.usr_id > $3 ORDER BY o.usr_id LIMIT $4";
     MEMBERS = "SELECT u.doc, u.ver FROM usr_org o JOIN usr u ON u.realm_id = o.realm_id AND u.id = o.usr_id \
                WHERE o.realm_id = $1 AND o.org_id = $2 AND ($6 < 0 OR o.managed = ($6 = 1)) \
                AND ($3 = '' OR u.username_key LIKE $3 ESCAPE '!' OR u.email_key LIKE $3 ESCAPE '!' \
@@ -121,6 +123,21 @@ pub async fn join(tx: &Tx, realm: &RealmId, user: &UserId, as_what: &Membership)
 /// [`Error::Unavailable`].
 pub async fn leave(tx: &Tx, realm: &RealmId, id: &OrganizationId, user: &UserId) -> Result<bool, Error> {
     Ok(tx.exec(LEAVE, args![realm.as_str(), id.as_str(), user.as_str()]).await? > 0)
+}
+
+/// The members of an organization whose ids come after `after`, by id: to walk all of them.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn members_after(
+    on: &impl Source,
+    realm: &RealmId,
+    id: &OrganizationId,
+    after: &str,
+    limit: i64,
+) -> Result<Vec<User>, Error> {
+    let rows = on.rows(MEMBERS_AFTER, args![realm.as_str(), id.as_str(), after, limit]).await?;
+    rows.iter().map(|row| doc::read(MEMBERS_AFTER, row, 0)).collect()
 }
 
 /// A page of the members of an organization, by user name.

@@ -24,6 +24,8 @@ statements! {
     UNDOOM = "DELETE FROM doomed_realm WHERE id = $1";
     SWEEP_USER = "DELETE FROM usr WHERE realm_id = $1 AND id IN \
                   (SELECT id FROM usr WHERE realm_id = $1 ORDER BY id LIMIT $2)";
+    SWEEP_USER_AFTER = "DELETE FROM usr WHERE realm_id = $1 AND id IN \
+                        (SELECT id FROM usr WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT $3) RETURNING id";
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
     SWEEP_SHORTLIST = "DELETE FROM usr_shortlist WHERE realm_id = $1";
     SWEEP_NAMING = "DELETE FROM usr_naming WHERE realm_id = $1";
@@ -160,7 +162,13 @@ pub async fn delete(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
 /// [`Error::Unavailable`].
 pub async fn delete_whole(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     let is_gone = tx.exec(DELETE, args![id.as_str()]).await? > 0;
-    while tx.exec(SWEEP_USER, args![id.as_str(), BATCH]).await? > 0 {}
+    // PostgreSQL keeps deleted rows until the commit: each batch that started at the front would step over them all.
+    let mut after = Some(String::new());
+    while let Some(last) = after {
+        let rows = tx.rows(SWEEP_USER_AFTER.planned_anew(), args![id.as_str(), last, BATCH]).await?;
+        let ids = rows.iter().map(|row| row.text(SWEEP_USER_AFTER, 0)).collect::<Result<Vec<_>, _>>()?;
+        after = ids.into_iter().max();
+    }
     for sql in SWEEPS {
         tx.exec(sql, args![id.as_str()]).await?;
     }

@@ -16,6 +16,7 @@ use crate::{
 #[macro_use]
 mod ranges;
 
+pub mod holdings;
 pub mod links;
 mod many;
 pub mod search;

@@ -1,0 +1,93 @@
+//! Reads the credentials, roles, groups and consents of many users with few statements, for an export.
+
+use std::collections::HashMap;
+
+use keyraft_model::{Consent, Credential, GroupId, RealmId, RoleId, User};
+
+use crate::{
+    Error, Source, credentials, doc,
+    source::{Arg, Row},
+    sql::{Sql, statements},
+};
+
+/// The number of users that one statement asks about.
+const ASKED: usize = 64;
+
+macro_rules! of_users {
+    ($columns:literal, $table:literal, $order:literal) => {
+        concat!(
+            "SELECT ", $columns, " FROM ", $table, " WHERE realm_id = $1 AND usr_id IN (",
+            "$2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, ",
+            "$24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37, $38, $39, $40, $41, $42, $43, ",
+            "$44, $45, $46, $47, $48, $49, $50, $51, $52, $53, $54, $55, $56, $57, $58, $59, $60, $61, $62, $63, ",
+            "$64, $65) ORDER BY usr_id, ", $order
+        )
+    };
+}
+
+statements! {
+    CREDENTIALS = of_users!("id, doc, ver, usr_id", "credential", "prio, id");
+    ROLES = of_users!("role_id, usr_id", "usr_role", "role_id");
+    GROUPS = of_users!("grp_id, usr_id", "usr_grp", "grp_id");
+    CONSENTS = of_users!("doc, usr_id", "consent", "client_id");
+}
+
+/// The rows that belong to one user.
+#[derive(Debug)]
+pub struct Holdings {
+    /// The credentials, preferred ones first.
+    pub credentials: Vec<Credential>,
+    /// The directly assigned roles.
+    pub roles: Vec<RoleId>,
+    /// The groups of which the user is a direct member.
+    pub groups: Vec<GroupId>,
+    /// The consents, by client.
+    pub consents: Vec<Consent>,
+}
+
+/// The holdings of each user, in the order of `users`.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn all(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Vec<Holdings>, Error> {
+    let credential = |user: &User, row: &Row| Ok(credentials::from_row(on, realm, &user.id, row)?.value);
+    let credentials = by_user(on, (CREDENTIALS, 3), realm, users, credential).await?;
+    let roles = by_user(on, (ROLES, 1), realm, users, |_, row| row.id(ROLES, 0)).await?;
+    let groups = groups(on, realm, users).await?;
+    let consents = by_user(on, (CONSENTS, 1), realm, users, |_, row| doc::read(CONSENTS, row, 0)).await?;
+    let zipped = credentials.into_iter().zip(roles).zip(groups).zip(consents);
+    Ok(zipped
+        .map(|(((credentials, roles), groups), consents)| Holdings { credentials, roles, groups, consents })
+        .collect())
+}
+
+/// The groups of each user, in the order of `users`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn groups(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Vec<Vec<GroupId>>, Error> {
+    by_user(on, (GROUPS, 1), realm, users, |_, row| row.id(GROUPS, 0)).await
+}
+
+/// Runs a statement whose column `owner` is the user's id, and sorts its rows out by user.
+async fn by_user<T>(
+    on: &impl Source,
+    (sql, owner): (Sql, usize),
+    realm: &RealmId,
+    users: &[User],
+    read: impl Fn(&User, &Row) -> Result<T, Error>,
+) -> Result<Vec<Vec<T>>, Error> {
+    let indexes: HashMap<&str, usize> = users.iter().map(|user| user.id.as_str()).zip(0..).collect();
+    let mut found: Vec<Vec<T>> = users.iter().map(|_| Vec::new()).collect();
+    for some in users.chunks(ASKED) {
+        let mut args = vec![Arg::from(realm.as_str())];
+        args.extend(some.iter().map(|user| Arg::from(user.id.as_str())));
+        args.resize(1 + ASKED, Arg::from(""));
+        for row in on.rows(sql, args).await? {
+            if let Some(&index) = indexes.get(row.text(sql, owner)?.as_str()) {
+                found[index].push(read(&users[index], &row)?);
+            }
+        }
+    }
+    Ok(found)
+}
