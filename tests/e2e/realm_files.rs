@@ -1,1 +1,5 @@
 //! Formats, values and sizes of realm files.
+
+mod large;
+mod masked;
+mod reading;

@@ -50,7 +50,7 @@ async fn an_import_reports_what_it_did_and_a_broken_file_changes_nothing() -> Re
     let folder = Folder::new()?;
     let (good, bad) = (folder.path().join("good.json"), folder.path().join("bad.json"));
     std::fs::write(&good, file().to_string())?;
-    std::fs::write(&bad, r#"{"realm": "other", "users": [{"username": 7}]}"#)?;
+    std::fs::write(&bad, r#"{"realm": "other", "users": [{"username": [7]}]}"#)?;
     let data = folder.path().join("data");
     Server::start(&folder, &[]).await?;
 
@@ -161,25 +161,23 @@ async fn users_go_out_in_several_files_and_come_in_again() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_placeholder_is_replaced_where_it_is_listed_and_never_becomes_a_secret() -> Result<()> {
+async fn a_placeholder_is_replaced_where_it_is_set_and_never_becomes_a_secret() -> Result<()> {
     let folder = Folder::new()?;
     Server::start(&folder, &[]).await?;
     let (mut realm, path) = (file(), folder.path().join("shop.json"));
     realm["clients"][0]["secret"] = json!("${TILL_SECRET}");
     std::fs::write(&path, realm.to_string())?;
-    let import = |listed: &str| {
+    let import = |secret: Option<&str>| {
         let mut command = binary();
         command.arg("import").arg("--file").arg(&path).env("KEYRAFT_DATA_DIR", folder.path().join("data"));
-        ended(command.env("TILL_SECRET", "till-secret").env("KEYRAFT_IMPORT_VARIABLES", listed))
+        ended(command.envs(secret.map(|secret| ("TILL_SECRET", secret))))
     };
 
-    let (refused, why) = import("")?;
-    let (taken, report) = import("TILL_SECRET")?;
+    let (refused, why) = import(None)?;
+    let (taken, report) = import(Some("till-secret"))?;
 
     assert_eq!((refused, taken), (Some(1), Some(0)), "{why} {report}");
-    for part in ["$.clients[0].secret", "TILL_SECRET", "KEYRAFT_IMPORT_VARIABLES"] {
-        assert!(why.contains(part), "{part} is not in {why}");
-    }
+    assert!(why.contains("$.clients[0].secret: the variable TILL_SECRET is not set"), "{why}");
     assert_eq!(alice_signs_in(&Server::start(&folder, &[]).await?).await?, 200);
     Ok(())
 }

@@ -3,10 +3,10 @@
 //! An export of the operator holds every secret in clear, as Keycloak's does: it is a backup. One that goes to an
 //! administrator over the API is [`Masked`](Secrets::Masked).
 
-use keyraft_model::{Realm, RealmId, Rest, UserId};
+use keyraft_model::{Realm, RealmId, Rest};
 use keyraft_store::{
-    Db, Error as StoreError, RealmParts, RolesOf, Tx, clients as client_rows, consents, credentials,
-    realm_parts, realms, role_lists, users as user_rows,
+    Db, Error as StoreError, RealmParts, RolesOf, Tx, clients as client_rows, realm_parts, realms,
+    role_lists, users as user_rows,
 };
 use serde_json::{Value, json};
 
@@ -17,16 +17,15 @@ use crate::{
 
 mod clients;
 mod labels;
+mod pages;
 mod parts;
 mod people;
 
 use labels::Labels;
+pub use pages::Pages;
 
 /// The version of Keycloak whose export files these are.
 pub const VERSION: &str = "26.7.3";
-
-/// Users read at once.
-const PAGE: i64 = 500;
 
 /// Members in the order of Keycloak's files; others follow in theirs.
 const ORDER: &str = include_str!("export/order.txt");
@@ -59,7 +58,7 @@ impl Options {
         Self { users: true, clients: true, roles_and_groups: true, secrets: Secrets::Clear };
 }
 
-/// Reads a whole realm, all of one moment.
+/// Reads a whole realm into memory, from one snapshot. [`Pages`] reads users without holding them all.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -75,6 +74,14 @@ pub async fn read_without_users(store: &Db, name: &str) -> Result<Option<RealmIm
     read_with(store, name, People::Clients).await
 }
 
+/// As [`read_without_users`], in a transaction from which [`Pages`] then reads the users.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn read_in(tx: &Tx, name: &str) -> Result<Option<RealmImage>, Error> {
+    Ok(read_realm(tx, name, People::Clients).await?)
+}
+
 /// Whose accounts are read.
 #[derive(Clone, Copy)]
 enum People {
@@ -83,14 +90,13 @@ enum People {
 }
 
 async fn read_with(store: &Db, name: &str, whose: People) -> Result<Option<RealmImage>, Error> {
-    let image: Result<_, StoreError> = store
-        .read(async |tx| {
-            let Some(realm) = realms::find_by_name(&tx, name).await? else { return Ok(None) };
-            let parts = realm_parts::of(&tx, realm).await?;
-            Ok(Some(read_rest(&tx, parts, whose).await?))
-        })
-        .await;
-    Ok(image?)
+    Ok(store.read(async |tx| read_realm(&tx, name, whose).await).await?)
+}
+
+async fn read_realm(tx: &Tx, name: &str, whose: People) -> Result<Option<RealmImage>, StoreError> {
+    let Some(realm) = realms::find_by_name(tx, name).await? else { return Ok(None) };
+    let parts = realm_parts::of(tx, realm).await?;
+    Ok(Some(read_rest(tx, parts, whose).await?))
 }
 
 async fn read_rest(tx: &Tx, parts: RealmParts, whose: People) -> Result<RealmImage, StoreError> {
@@ -113,20 +119,14 @@ async fn read_rest(tx: &Tx, parts: RealmParts, whose: People) -> Result<RealmIma
 }
 
 async fn everybody(tx: &Tx, realm: &RealmId) -> Result<Vec<UserImage>, StoreError> {
-    let mut people: Vec<UserImage> = Vec::new();
+    let (mut people, mut after) = (Vec::new(), String::new());
     loop {
-        let after = people.last().map(|last| last.user.username.clone()).unwrap_or_default();
-        let page = user_rows::list_after(tx, realm, &after, PAGE).await?;
+        let page = pages::users_after(tx, realm, &mut after).await?;
         if page.is_empty() {
-            break;
+            return Ok(people);
         }
-        for found in page {
-            let mut image = read_user(tx, realm, &found.value.id).await?;
-            image.user = found.value;
-            people.push(image);
-        }
+        people.extend(page);
     }
-    Ok(people)
 }
 
 /// The accounts of clients that act for themselves, without credentials and consents.
@@ -142,17 +142,6 @@ async fn accounts(tx: &Tx, realm: &RealmId, of: &[ClientImage]) -> Result<Vec<Us
         }
     }
     Ok(accounts)
-}
-
-async fn read_user(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<UserImage, StoreError> {
-    let credentials = credentials::list(tx, realm, id).await?;
-    Ok(UserImage {
-        credentials: credentials.into_iter().map(|credential| credential.value).collect(),
-        roles: role_lists::list(tx, realm, RolesOf::User(id)).await?,
-        groups: user_rows::groups(tx, realm, id).await?,
-        consents: consents::list(tx, realm, id).await?,
-        ..UserImage::default()
-    })
 }
 
 /// The representation of a realm.
@@ -195,6 +184,20 @@ pub fn representation(image: &RealmImage, options: Options) -> Result<Representa
     }
     members.insert("keycloakVersion".into(), json!(VERSION));
     Ok(ordered(members))
+}
+
+/// The representation of a backup with an empty `users` and without organization members, for [`Pages`] to fill.
+///
+/// # Errors
+/// As [`representation`].
+pub fn outline(image: &RealmImage) -> Result<Representation, Error> {
+    let mut realm = representation(image, Options::BACKUP)?;
+    realm.insert("users".into(), json!([]));
+    let organizations = realm.get_mut("organizations").and_then(Value::as_array_mut);
+    for organization in organizations.into_iter().flatten().filter_map(Value::as_object_mut) {
+        organization.shift_remove("members");
+    }
+    Ok(ordered(realm))
 }
 
 /// The representations of a realm's users, by name.

@@ -1,7 +1,7 @@
 //! A whole realm in memory: what an import builds, a fresh realm starts as, and an export reads.
 
 use keyraft_crypto::Secret;
-use keyraft_model::{Client, Consent, Credential, GroupId, Rest, RoleId, User};
+use keyraft_model::{Client, Consent, Credential, GroupId, Realm, Rest, RoleId, User};
 use keyraft_store::{
     Error, RealmParts, RolesOf, Tx, client_scopes, clients, components, flows, groups, organizations, realms,
     required_actions, role_lists, roles, users, users::NewUser,
@@ -10,7 +10,7 @@ use keyraft_store::{
 use crate::import::Progress;
 
 /// Users that are written together.
-const AT_ONCE: usize = 1024;
+pub(crate) const AT_ONCE: usize = 1024;
 
 /// A realm with all that is in it.
 #[derive(Debug, Default)]
@@ -51,6 +51,8 @@ pub struct UserImage {
     pub password_position: usize,
     /// Whether another user has his address too, from a time when the realm allowed that.
     pub shares_email: bool,
+    /// The file, line and JSON path that the user was imported from, for messages.
+    pub place: Option<String>,
 }
 
 impl RealmImage {
@@ -83,16 +85,11 @@ impl RealmImage {
             clients::insert(tx, realm, &entry.client).await?;
             role_lists::add(tx, realm, RolesOf::Client(&entry.client.id), &entry.scope_mappings).await?;
         }
-        let unique_email = !parts.realm.duplicate_emails_allowed;
         for (at, some) in self.users.chunks(AT_ONCE).enumerate() {
             if at == 1 {
                 users::more_follow(tx).await?;
             }
-            for alike in some.chunk_by(|a, b| a.shares_email == b.shares_email) {
-                let is_unique = unique_email && !alike.iter().any(|entry| entry.shares_email);
-                let alike: Vec<_> = alike.iter().map(UserImage::as_new).collect();
-                users::insert_all(tx, realm, &alike, is_unique).await?;
-            }
+            insert_users(tx, &parts.realm, some).await?;
             progress.written(some.len());
         }
         Ok(())
@@ -114,6 +111,16 @@ impl RealmImage {
         }
         Ok(())
     }
+}
+
+/// Writes a batch of users.
+pub(crate) async fn insert_users(tx: &Tx, realm: &Realm, batch: &[UserImage]) -> Result<(), Error> {
+    for shares_email in [false, true] {
+        let alike = batch.iter().filter(|entry| entry.shares_email == shares_email);
+        let alike: Vec<_> = alike.map(UserImage::as_new).collect();
+        users::insert_all(tx, &realm.id, &alike, !realm.duplicate_emails_allowed && !shares_email).await?;
+    }
+    Ok(())
 }
 
 impl UserImage {

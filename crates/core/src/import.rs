@@ -1,11 +1,9 @@
 //! Brings in realms from Keycloak's export files, and makes fresh ones: both are representations laid over the same
 //! contents.
 //!
-//! Everything is read, checked, built and hashed first; then one transaction writes it, so that a broken file
-//! changes nothing. What this release does not read it keeps, and an export gives it back. What was configured and
-//! is not built stands first in the [`Report`]. Texts are taken to the letter: no file can read this server's
-//! environment, unless the operator lists the variables ([`files::Placeholders`]); placeholders that stay are
-//! reported, and in a secret refused.
+//! One transaction writes all realms of an import, so that a broken file changes nothing. A realm is checked and built
+//! before it; only the users of a large realm are read during it. What this release does not read it keeps, and an
+//! export gives it back. What was configured and is not built stands first in the [`Report`].
 
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, future::BoxFuture};
 use keyraft_crypto::{
@@ -20,10 +18,9 @@ use keyraft_store::{
 
 use crate::{
     Error,
-    components::keys,
-    contents::{self, MASTER},
+    contents::MASTER,
     image::{RealmImage, Representation, UserImage},
-    key_rotation, passwords,
+    passwords,
     policies::password::PasswordPolicy,
 };
 
@@ -32,22 +29,31 @@ mod build;
 mod clients;
 pub mod complete;
 mod components;
+pub(crate) mod credentials;
+mod duplicates;
 pub mod files;
 mod flows;
 mod groups;
 mod literals;
+mod masked;
+mod members;
 mod names;
 mod organizations;
 pub mod partial;
+mod prepare;
 mod progress;
 pub mod repair;
 mod report;
 mod roles;
 mod scopes;
 mod shape;
+mod stream;
 mod users;
 
 pub use batch::{Batch, Imported};
+use files::Source;
+pub use masked::MaskedSecrets;
+use prepare::{Prepared, prepare};
 pub use progress::Progress;
 pub use report::{Outcome, Report};
 
@@ -62,13 +68,6 @@ pub enum IfThere {
     Refuse,
 }
 
-/// A realm that is ready to be written.
-#[derive(Debug)]
-struct Prepared {
-    image: RealmImage,
-    report: Report,
-}
-
 /// Makes a realm from what is given of it, and the rest as Keycloak does. Its id, its users and keys are taken
 /// where they are given.
 ///
@@ -81,8 +80,19 @@ pub async fn create_realm(
     given: Representation,
     now: UnixMs,
 ) -> Result<(RealmId, Report), Error> {
+    create_realm_with(store, hasher, given, MaskedSecrets::default(), now).await
+}
+
+/// As [`create_realm`], with a choice about masked secrets. It logs the report.
+pub(crate) async fn create_realm_with(
+    store: &Db,
+    hasher: &Hasher,
+    given: Representation,
+    masked_secrets: MaskedSecrets,
+    now: UnixMs,
+) -> Result<(RealmId, Report), Error> {
     let progress = Progress::default();
-    let prepared = prepare(hasher, given, now, &progress).await?;
+    let prepared = prepare(hasher, Source { masked_secrets, ..given.into() }, now, &progress).await?;
     let id = prepared.image.parts.realm.id.clone();
     let name = prepared.image.parts.realm.realm.clone();
     make_room(store, &prepared).await?;
@@ -92,7 +102,10 @@ pub async fn create_realm(
         })
         .await;
     match result {
-        Ok(_) => Ok((id, prepared.report)),
+        Ok(_) => {
+            prepared.report.log();
+            Ok((id, prepared.report))
+        }
         Err(StoreError::Conflict { .. }) => Err(Error::Conflict { what: "realm", name }),
         Err(error) => Err(error.into()),
     }
@@ -120,51 +133,19 @@ async fn make_room(store: &Db, prepared: &Prepared) -> Result<(), Error> {
     Ok(realms::sweep(store, &prepared.image.parts.realm.id).await?)
 }
 
-/// Builds a realm from what is given, with its contents, keys and password hashes.
+/// Builds a realm from what is given, with its contents, keys and password hashes. Masked secrets stay masked.
 ///
 /// # Errors
 /// As [`create_realm`].
-pub(crate) async fn image(
-    hasher: &Hasher,
-    mut given: Representation,
-    now: UnixMs,
-    progress: &Progress,
-) -> Result<(RealmImage, Report), Error> {
-    let literals = literals::remaining(&given);
-    let completion = complete::realm(&mut given)?;
-    let (mut image, mut findings) = build::realm(given, now)?;
-    key_rotation::period(&image.parts.realm)?;
-    crate::abuse_limits::check_settings(&image.parts.realm)?;
-    findings.literals = literals;
-    let lacks_keys = completion.lacks_keys;
-    findings.completion = completion;
-    if lacks_keys {
-        let realm = &image.parts.realm;
-        let secs = u64::try_from(now.secs()).unwrap_or(0);
-        let keys = contents::keys::generate(realm.id.as_str(), &realm.realm, secs).await?;
-        image.parts.components.extend(keys);
-    }
-    let name = image.parts.realm.realm.clone();
-    keys::fill(&mut image.parts.components, &name, now).await?;
-    let policy = image.parts.realm.password_policy.clone();
-    hash_passwords(hasher, policy.as_deref(), &mut image.users, now, progress).await?;
-    let mut report = Report::of(&image, findings, Outcome::Created);
-    if let Err(problem) = PasswordPolicy::of(policy.as_deref()).check_files().await {
-        report
-            .unbuilt
-            .push(format!("passwordPolicy: {problem}; no new password is accepted until that is fixed"));
-    }
-    Ok((image, report))
-}
-
-async fn prepare(
+pub async fn image(
     hasher: &Hasher,
     given: Representation,
     now: UnixMs,
     progress: &Progress,
-) -> Result<Prepared, Error> {
-    let (image, report) = image(hasher, given, now, progress).await?;
-    Ok(Prepared { image, report })
+) -> Result<(RealmImage, Report), Error> {
+    let source = Source { masked_secrets: MaskedSecrets::Keep, ..given.into() };
+    let Prepared { image, report, .. } = prepare(hasher, source, now, progress).await?;
+    Ok((image, report))
 }
 
 /// Hashes the passwords that came in clear, as many at once as there are cores.
@@ -175,9 +156,8 @@ pub(crate) async fn hash_passwords(
     now: UnixMs,
     progress: &Progress,
 ) -> Result<(), Error> {
-    let count = users.len();
     let waiting: Vec<_> = users.iter_mut().filter(|user| user.password.is_some()).collect();
-    progress.expect(count, waiting.len());
+    progress.expect_hashes(waiting.len());
     let at_once = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let hashes: Vec<BoxFuture<'_, Result<(), Error>>> = waiting
         .into_iter()
@@ -203,7 +183,10 @@ pub(crate) async fn hash_password(
     let Some(password) = entry.password.take() else { return Ok(()) };
     let policy = PasswordPolicy::of(policy);
     let refused = |rule: String| Error::Invalid {
-        field: format!("$.users[{:?}].credentials", entry.user.username),
+        field: match &entry.place {
+            Some(place) => format!("{place}.credentials (user {:?})", entry.user.username),
+            None => format!("$.users[{:?}].credentials", entry.user.username),
+        },
         rule,
     };
     passwords::check_new(&policy, &entry.user, &password).await.map_err(|violation| {

@@ -30,11 +30,12 @@ fn a_default_is_taken_aloud_and_only_where_its_variable_is_not_set() -> Result<(
     let realm = json!({ "realm": "shop", "clients": [{ "clientId": "till", "secret": "${TILL:changeme}" }] });
 
     let said = site.import(&realm)?;
-    let why = site.ends(1, "import --file in.json", &[("TILL", "the real one")])?;
+    let with_default = site.export("shop")?.to_string();
+    site.ends(0, "import --file in.json", &[("TILL", "the real one")])?;
 
     assert!(said.contains("$.clients[0].secret: TILL is not set") && !said.contains("changeme"), "{said}");
-    assert!(why.contains("$.clients[0].secret") && why.contains("KEYRAFT_IMPORT_VARIABLES"), "{why}");
-    assert!(site.export("shop")?.to_string().contains(r#""secret":"changeme""#));
+    assert!(with_default.contains(r#""secret":"changeme""#));
+    assert!(site.export("shop")?.to_string().contains(r#""secret":"the real one""#));
     Ok(())
 }
 
@@ -45,10 +46,9 @@ fn a_backup_comes_back_to_the_letter() -> Result<()> {
     site.write("in.json", &json!({ "realm": "shop", "displayName": "x${A:b}", "clients": clients }))?;
     site.run("import --file in.json --import-literally=true")?;
 
-    let said = site.run("export --realm shop --file backup.json")?;
-    site.run("import --file backup.json --import-literally=true")?;
+    site.run("export --realm shop --file backup.json")?;
+    site.ends(0, "import --file backup.json", &[("A", "private"), ("cd", "private")])?;
 
-    assert!(said.contains("--import-literally=true"), "{said}");
     let back = site.export("shop")?.to_string();
     assert!(back.contains("ab${cd}e") && back.contains("x${A:b}"), "{back}");
     Ok(())
@@ -150,7 +150,7 @@ fn a_user_who_does_not_fit_is_named() -> Result<()> {
         (json!({ "username": "bob", "email": "A@x.org" }), r#""alice" and "bob" share "a@x.org""#),
         (
             json!({ "username": "bob", "enabled": [3] }),
-            r#"shop-users-1.json: $.users[0].enabled (user "bob")"#,
+            r#"shop-users-1.json, line 1: $.users[0].enabled (user "bob")"#,
         ),
     ] {
         site.write("in/shop-users-1.json", &json!({ "realm": "shop", "users": [bob] }))?;

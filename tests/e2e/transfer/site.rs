@@ -31,9 +31,13 @@ impl Site {
     }
 
     pub(crate) fn write(&self, name: &str, contents: &Value) -> Result<()> {
+        self.write_text(name, &contents.to_string())
+    }
+
+    pub(crate) fn write_text(&self, name: &str, contents: &str) -> Result<()> {
         let path = self.path(name);
         std::fs::create_dir_all(path.parent().context("no folder")?)?;
-        Ok(std::fs::write(path, contents.to_string())?)
+        Ok(std::fs::write(path, contents)?)
     }
 
     fn settings<'a>(&'a self, more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {

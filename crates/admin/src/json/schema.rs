@@ -1,8 +1,7 @@
 //! The classes of request bodies as JSON Schema, for the description that the server gives of itself.
 
+use keyraft_core::json::shape::{Shape, classes};
 use serde_json::{Map, Value, json};
-
-use super::shape::{Shape, classes};
 
 /// What says that an object is of a class.
 pub(crate) fn schema(class: &str) -> Value {

@@ -3,18 +3,13 @@
 use std::collections::HashSet;
 
 use keyraft_model::{
-    Component, GroupId, Membership, Rest, Role, RoleId, Secrets as _, component::KEY_PROVIDER,
+    Component, GroupId, OrganizationId, Rest, Role, RoleId, Secrets as _, User, component::KEY_PROVIDER,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{Labels, Secrets, object};
-use crate::{
-    Error, brokers,
-    image::{RealmImage, UserImage},
-    organizations::of_broker,
-    realms::MASKED,
-};
+use crate::{Error, brokers, image::RealmImage, organizations::of_broker, realms::MASKED};
 
 /// Configuration of generated keys that goes with the key.
 const OF_KEYS: [&str; 3] = ["certificate", "kid", "keyUse"];
@@ -48,8 +43,8 @@ pub(super) fn organizations(
     let users = if with_members { image.users.as_slice() } else { &[] };
     let shown = image.parts.organizations.iter().map(|one| {
         let mut members = object(one)?;
-        let own = users.iter().filter_map(|entry| Some((entry, entry.user.membership(&one.id)?)));
-        let people: Vec<_> = own.map(|(entry, membership)| member(entry, membership, labels)).collect();
+        let own = users.iter().filter(|entry| entry.user.membership(&one.id).is_some());
+        let people: Vec<_> = own.map(|entry| member(&entry.user, &entry.groups, &one.id, labels)).collect();
         let own = brokers.iter().filter(|broker| of_broker(broker) == Some(one.id.as_str()));
         let providers: Vec<_> = own
             .map(|broker| {
@@ -69,11 +64,15 @@ pub(super) fn organizations(
 }
 
 /// A member of an organization, who names his groups there by their ids.
-fn member(entry: &UserImage, membership: &Membership, labels: &Labels<'_>) -> Value {
-    let kind = if membership.managed { "MANAGED" } else { "UNMANAGED" };
-    let mut shown = json!({"username": entry.user.username, "membershipType": kind});
-    let is_own = |id: &&GroupId| labels.organization_of(id) == Some(membership.id.as_str());
-    let groups: Vec<_> = entry.groups.iter().filter(is_own).collect();
+pub(super) fn member(user: &User, groups: &[GroupId], of: &OrganizationId, labels: &Labels<'_>) -> Value {
+    let kind = if user.membership(of).is_some_and(|membership| membership.managed) {
+        "MANAGED"
+    } else {
+        "UNMANAGED"
+    };
+    let mut shown = json!({"username": user.username, "membershipType": kind});
+    let is_own = |id: &&GroupId| labels.organization_of(id) == Some(of.as_str());
+    let groups: Vec<_> = groups.iter().filter(is_own).collect();
     if !groups.is_empty() {
         shown["groups"] = json!(groups);
     }

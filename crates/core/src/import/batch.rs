@@ -2,19 +2,21 @@
 
 use keyraft_crypto::password::Hasher;
 use keyraft_model::UnixMs;
-use keyraft_store::{Db, Error as StoreError, Isolation, realms};
+use keyraft_store::{Db, Isolation, realms};
 
-use super::{IfThere, Prepared, Progress, Report, make_room, prepare, users, write};
+use super::{IfThere, Prepared, Progress, Report, files::Source, make_room, prepare, users, write};
 use crate::{
     Error,
     bootstrap::{self, FirstAdmin},
     contents::MASTER,
-    image::{RealmImage, Representation},
+    image::RealmImage,
 };
 
-/// Realms that are checked, built and hashed, and of which nothing is written yet.
+/// Realms that are checked and built, apart from their streamed users, and of which nothing is written yet.
 #[derive(Debug)]
-pub struct Batch {
+pub struct Batch<'a> {
+    /// The hasher for the passwords of streamed users.
+    hasher: &'a Hasher,
     /// Each realm, or the report that it is skipped.
     realms: Vec<Result<Prepared, Report>>,
     fresh_master: Option<RealmImage>,
@@ -31,36 +33,41 @@ pub struct Imported {
     pub has_first_admin: bool,
 }
 
-impl Batch {
+impl<'a> Batch<'a> {
     /// Builds the realms that are to be written.
     ///
     /// # Errors
     /// As [`import`](super::import).
     pub async fn prepare(
         store: &Db,
-        hasher: &Hasher,
-        given: Vec<Representation>,
+        hasher: &'a Hasher,
+        given: Vec<impl Into<Source>>,
         if_there: IfThere,
         now: UnixMs,
         progress: &Progress,
     ) -> Result<Self, Error> {
         let mut realms = Vec::with_capacity(given.len());
-        for representation in given {
-            let name = representation.get("realm").and_then(|name| name.as_str()).unwrap_or_default();
+        for source in given {
+            let mut source: Source = source.into();
+            let name = source.name().unwrap_or_default();
             match (exists(store, name).await?, if_there) {
                 (true, IfThere::Skip) => realms.push(Err(Report::skipped(name))),
                 (true, IfThere::Refuse) => {
                     return Err(Error::Conflict { what: "realm", name: name.to_owned() });
                 }
                 _ => {
-                    let is_export = representation.contains_key("keycloakVersion");
-                    let mut prepared = prepare(hasher, representation, now, progress).await?;
-                    users::check_emails(&mut prepared.image, is_export)?;
-                    realms.push(Ok(prepared));
+                    let origin = source.origin.take();
+                    let prepared = prepare(hasher, source, now, progress).await.and_then(|mut prepared| {
+                        users::check_emails(&mut prepared.image, prepared.is_export).map(|()| prepared)
+                    });
+                    realms.push(Ok(prepared.map_err(|error| match &origin {
+                        Some(origin) => origin.locate(error),
+                        None => error,
+                    })?));
                 }
             }
         }
-        Ok(Self { realms, fresh_master: None, has_first_admin: false, if_there })
+        Ok(Self { hasher, realms, fresh_master: None, has_first_admin: false, if_there })
     }
 
     /// Sees to a `master` to govern from: the one that is brought, the one that is there, or a fresh one.
@@ -76,7 +83,9 @@ impl Batch {
     ) -> Result<(), Error> {
         let brought = self.realms.iter_mut().flatten().find(|one| one.report.realm == MASTER);
         if let Some(master) = brought {
-            self.has_first_admin = bootstrap::adopt(&mut master.image, hasher, first, now).await?;
+            // Streamed users are not service accounts, so such a realm has its own administrators.
+            self.has_first_admin =
+                master.stream.is_none() && bootstrap::adopt(&mut master.image, hasher, first, now).await?;
         } else if !exists(store, MASTER).await? {
             self.fresh_master = Some(bootstrap::fresh_master(hasher, first, now).await?);
             self.has_first_admin = true;
@@ -87,7 +96,8 @@ impl Batch {
     /// Writes all of it in one transaction.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when an id or a name is taken; [`Error::Unavailable`].
+    /// [`Error::Conflict`] when an id or a name is taken; [`Error::Invalid`] for a streamed user who does not fit;
+    /// [`Error::Unavailable`].
     pub async fn write(mut self, store: &Db, progress: &Progress) -> Result<Imported, Error> {
         for prepared in self.realms.iter().flatten() {
             make_room(store, prepared).await?;
@@ -95,8 +105,8 @@ impl Batch {
         loop {
             match self.write_once(store, progress).await {
                 Ok(reports) => return Ok(Imported { reports, has_first_admin: self.has_first_admin }),
-                Err(StoreError::Conflict { .. }) => {}
-                Err(error) => return Err(error.into()),
+                Err(Error::Conflict { .. }) => {}
+                Err(error) => return Err(error),
             }
             if !self.give_way(store).await? {
                 let names: Vec<_> =
@@ -106,7 +116,7 @@ impl Batch {
         }
     }
 
-    async fn write_once(&self, store: &Db, progress: &Progress) -> Result<Vec<Report>, StoreError> {
+    async fn write_once(&self, store: &Db, progress: &Progress) -> Result<Vec<Report>, Error> {
         // What others write into a realm while it is replaced must not be left behind in the new one.
         let isolation = if self.if_there == IfThere::Replace {
             Isolation::Serializable
@@ -125,7 +135,13 @@ impl Batch {
                         Err(skipped) => skipped.clone(),
                         Ok(prepared) => {
                             let outcome = write(&tx, prepared, self.if_there, progress).await?;
-                            Report { outcome, ..prepared.report.clone() }
+                            let mut report = Report { outcome, ..prepared.report.clone() };
+                            if let Some(stream) = &prepared.stream {
+                                let findings =
+                                    stream.write(&tx, &prepared.image, self.hasher, progress).await?;
+                                report.add_streamed(&prepared.image, findings);
+                            }
+                            report
                         }
                     });
                 }

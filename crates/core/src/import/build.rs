@@ -1,16 +1,15 @@
 //! From a complete representation to a realm: names become ids, and what does not fit is refused with its path.
 
 use keyraft_model::{Client, Realm, Role, ScopeId, UnixMs};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     clients::{self, RealmScopes},
     components, flows, groups,
+    members::Members,
     names::Names,
-    organizations,
-    report::Findings,
-    roles, scopes,
-    shape::{entity, give_id, members, take_list, take_texts, text, texts_in, wrong},
+    organizations, roles, scopes,
+    shape::{entity, give_id, take_texts, text, texts_in, wrong},
     users,
 };
 use crate::{
@@ -28,8 +27,8 @@ const IGNORED: [&str; 6] = [
     "realmCacheEnabled",
 ];
 
-/// Builds the realm of a complete representation, but for keys that it lacks.
-pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImage, Findings), Error> {
+/// Builds the realm of a complete representation, but for keys that it lacks and for memberships in organizations.
+pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImage, Names, Members), Error> {
     check_name(&given)?;
     give_id(&mut given);
     let mut names = Names::default();
@@ -64,8 +63,9 @@ pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImag
     image.clients = clients::build(&mut given, &mut names, &realm_scopes, &mut mappings, now)?;
     image.clients.iter().try_for_each(|entry| clients::check_urls(&entry.client))?;
     image.users = users::build(&mut given, &mut names, now)?;
+    let mut members = Members::default();
     image.parts.organizations =
-        organizations::build(&mut given, &mut image.users, &mut image.parts.groups, &mut names)?;
+        organizations::build(&mut given, &mut members, &mut image.parts.groups, &mut names)?;
     image.parts.roles.append(&mut names.made);
     let mut default_groups = Vec::new();
     for group in take_texts(&mut given, "defaultGroups", "$")? {
@@ -77,7 +77,7 @@ pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImag
     image.parts.realm.default_role = default_role;
     image.parts.realm.default_groups = default_groups;
     check_doors(&image, &names)?;
-    Ok((image, names.findings))
+    Ok((image, names, members))
 }
 
 /// The realm's own members.
@@ -101,12 +101,18 @@ fn settings(mut given: Representation) -> Result<Realm, Error> {
     }
     let mut realm: Realm = entity(given, "$")?;
     realm.ssl_required.make_ascii_lowercase();
+    if !matches!(realm.ssl_required.as_str(), "all" | "external" | "none") {
+        return Err(wrong("$.sslRequired", "expected one of all, external, none"));
+    }
     Ok(realm)
 }
 
 /// A realm is named in every URL of its clients, so its name has no characters that would change one.
 fn check_name(given: &Representation) -> Result<(), Error> {
     let name = text(given, "realm", "$")?;
+    if name.trim().is_empty() {
+        return Err(wrong("$.realm", "a realm's name is not blank"));
+    }
     let is_unfit = |character: char| character.is_control() || "/?#%;\\:&\"'<>".contains(character);
     if name.chars().any(is_unfit) || name.chars().count() > 255 || name == "." || name == ".." {
         return Err(wrong("$.realm", "a realm's name has at most 255 characters, none of /?#%;\\:&\"'<>"));
@@ -147,24 +153,4 @@ pub(super) fn admin_client(realm: &str) -> Result<(Client, Vec<Role>), Error> {
         clients::build(&mut given, &mut names, &scopes, &mut scopes::Mappings::default(), UnixMs(0))?;
     let image = images.pop().ok_or_else(|| Error::Internal("the client was built away".into()))?;
     Ok((image.client, roles))
-}
-
-/// Adds the users of a further file of the same realm.
-pub(super) fn append_users(
-    given: &mut Representation,
-    mut more: Representation,
-    path: &str,
-) -> Result<(), Error> {
-    for member in ["users", Realm::FEDERATED_USERS] {
-        for (place, user) in take_list(&mut more, member, path)?.into_iter().enumerate() {
-            let path = format!("{path}: $.{member}[{place}]");
-            let mut user = members(user, &path)?;
-            if member == "users" {
-                user.insert(users::PLACE.into(), path.into());
-            }
-            let list = given.entry(member).or_insert_with(|| json!([])).as_array_mut();
-            list.ok_or_else(|| wrong(&format!("$.{member}"), "is not an array"))?.push(Value::Object(user));
-        }
-    }
-    Ok(())
 }

@@ -18,7 +18,7 @@ use crate::{
 const DERIVED: [&str; 3] = ["access", "origin", "defaultRoles"];
 
 /// Characters of a secret that is made, as in Keycloak.
-const SECRET_CHARS: usize = 86;
+pub(super) const SECRET_CHARS: usize = 86;
 
 /// Gives every client an id and learns their names, before anything that names a client is read.
 pub(super) fn learn(given: &mut Representation, names: &mut Names) -> Result<(), Error> {

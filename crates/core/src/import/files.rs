@@ -1,115 +1,91 @@
-//! Export files: one realm, an array of realms, or a folder of `<realm>-realm.json` and `<realm>-users-N.json`.
+//! Reads realm files: JSON, YAML and `KeycloakRealmImport` resources, alone or in a folder with users files.
 //!
-//! `${NAME}` in a text is replaced from the environment for variables that the operator lists by name, and for
-//! those alone; `${NAME:default}` falls back to its default where the variable is not set. Keycloak replaces any
-//! variable: a file from somebody else then reads the server's secrets (CVE-2024-11736). Everything else between
-//! braces stays as it is, so message keys such as `${client_account}` survive. Representations that come over the
-//! admin API are never replaced, nor are files that are read without placeholders, as a backup wants it.
-//!
-//! No default is taken in silence, and none in the place of a variable that is set and merely not listed.
+//! Values are checked and coerced by [`crate::json`], as those of the admin API are. An error names the file, the line,
+//! the JSON path and the cause.
+
+mod input;
+mod kubernetes;
+mod placeholders;
+mod source;
+mod split;
+#[cfg(test)]
+mod tests;
+mod yaml;
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashSet,
     fs,
-    path::Path,
+    io::Read as _,
+    path::{Path, PathBuf},
+    sync::Arc,
 };
 
+use input::{Input, of_file};
+pub(super) use placeholders::is_variable;
+pub use placeholders::{Placeholders, escape_placeholders};
 use serde_json::Value;
+pub use source::Source;
+pub(super) use source::{Item, Section};
+use split::Document;
 
-use super::{build, literals, shape::wrong};
-use crate::{Error, image::Representation};
+use super::{Progress, shape::wrong};
+pub use crate::json::without_mark;
+use crate::{
+    Error,
+    image::Representation,
+    json::{file, shape::Shape},
+};
 
-/// Larger files are refused; a realm of that size comes in several users files.
-const MAX_FILE: u64 = 1 << 30;
+const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
 
-/// What to do about a text that only looks like a placeholder.
-pub const LITERALLY: &str = "--import-literally=true takes all texts as they stand";
+/// The number of users, and their bytes, that one import prepares before its transaction. More are streamed.
+const PRELOADED: (usize, u64) = (2_000, 4 << 20);
 
-/// Variables that files may name.
-#[derive(Clone, Debug, Default)]
-pub struct Placeholders(HashMap<String, String>);
-
-impl Placeholders {
-    /// The variables of these names, with the values that they have now.
-    pub fn of_environment<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
-        let set = |name: &str| std::env::var(name).ok().map(|value| (name.to_owned(), value));
-        Self(names.into_iter().filter_map(set).collect())
-    }
-
-    /// Replaces what a file names, and warns of each default that it takes.
-    fn fill(&self, file: &Path, value: &mut Value) -> Result<(), Error> {
-        let mut defaults = literals::with_defaults(value);
-        defaults.retain(|(_, name)| !self.0.contains_key(name));
-        for (place, name) in defaults {
-            // Whoever set it believes that it counts, and the default is known to all who have seen the file.
-            if std::env::var_os(&name).is_some() {
-                let rule = format!(
-                    "names the variable {name}, which is set and not listed: list it in KEYRAFT_IMPORT_VARIABLES, \
-                     or unset it to have the default; {LITERALLY}"
-                );
-                return Err(wrong(&place, &rule));
-            }
-            tracing::warn!(
-                "{}: {place}: {name} is not set, its default is taken; {LITERALLY}",
-                file.display()
-            );
-        }
-        self.replace_in(value);
-        literals::refuse_secrets(value)
-    }
-
-    /// Replaces what a text names.
-    fn replace(&self, text: &str) -> String {
-        let mut out = String::with_capacity(text.len());
-        let mut rest = text;
-        while let Some(start) = rest.find("${") {
-            let (before, from) = rest.split_at(start);
-            let Some(end) = from.find('}') else { break };
-            out.push_str(before);
-            let inside = &from[2..end];
-            let (name, default) = inside.split_once(':').unwrap_or((inside, ""));
-            match self.0.get(name.strip_prefix("env.").unwrap_or(name)) {
-                Some(value) => out.push_str(value),
-                None if inside.contains(':') && is_variable(name) => out.push_str(default),
-                None => out.push_str(&from[..=end]),
-            }
-            rest = &from[end + 1..];
-        }
-        out.push_str(rest);
-        out
-    }
-
-    fn replace_in(&self, value: &mut Value) {
-        match value {
-            Value::String(text) if text.contains("${") => *text = self.replace(text),
-            Value::Array(items) => items.iter_mut().for_each(|item| self.replace_in(item)),
-            Value::Object(members) => members.values_mut().for_each(|value| self.replace_in(value)),
-            _ => {}
-        }
-    }
-}
-
-pub(super) fn is_variable(name: &str) -> bool {
-    let name = name.strip_prefix("env.").unwrap_or(name);
-    !name.is_empty()
-        && name
-            .chars()
-            .all(|character| character.is_ascii_uppercase() || character.is_ascii_digit() || character == '_')
-}
-
-/// Whether an import with placeholders would change or refuse a file, even where no variable is listed.
-pub fn needs_literal_import(contents: &Value) -> bool {
-    !literals::with_defaults(contents).is_empty() || literals::refuse_secrets(contents).is_err()
-}
-
-/// Reads the realms of a file or folder; without `placeholders` every text is taken as it stands.
+/// Reads the realms of a file or folder whole, users included. Without `placeholders` nothing is substituted.
 ///
 /// # Errors
-/// [`Error::Invalid`] with the file, and line and column, of what cannot be read.
+/// [`Error::Invalid`] with the file, line, JSON path and cause.
 pub fn read(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {
-    let found = if path.is_dir() { read_folder(path, placeholders) } else { read_file(path, placeholders) }?;
+    let whole = |mut source: Source| source.load_all(false).map(|()| source.representation);
+    sources(path, placeholders, &Progress::default())?.into_iter().map(whole).collect()
+}
+
+/// As [`read`], but leaves the users of large realms in their files, from which the import streams them.
+///
+/// # Errors
+/// As [`read`]. A fault in a user that stays in the file is found during the import.
+pub fn open(
+    path: &Path,
+    placeholders: Option<&Placeholders>,
+    progress: &Progress,
+) -> Result<Vec<Source>, Error> {
+    let mut sources = sources(path, placeholders, progress)?;
+    let mut room = PRELOADED;
+    for source in &mut sources {
+        let (count, bytes) = source.unloaded();
+        if count <= room.0 && bytes <= room.1 {
+            room = (room.0 - count, room.1 - bytes);
+            source.load_all(true)?;
+        } else {
+            source.load_service_accounts()?;
+        }
+    }
+    Ok(sources)
+}
+
+fn sources(
+    path: &Path,
+    placeholders: Option<&Placeholders>,
+    progress: &Progress,
+) -> Result<Vec<Source>, Error> {
+    let is_folder = path.is_dir();
+    let paths = if is_folder { list(path)? } else { vec![path.to_owned()] };
+    let (users_files, realm_files): (Vec<_>, Vec<_>) =
+        paths.into_iter().partition(|path| is_folder && realm_of_users(path).is_some());
+    let placeholders = placeholders.cloned().map(Arc::new);
+    let mut sources = realms(&realm_files, is_folder, placeholders.as_ref(), progress)?;
     let mut seen = HashSet::new();
-    for name in found.iter().filter_map(|realm| realm.get("realm")?.as_str()) {
+    for name in sources.iter().filter_map(Source::name) {
         // Its name alone tells it from a realm of nothing but users, which would replace the one that is there.
         if realm_of_users(path) == Some(name) {
             return Err(of_file(
@@ -121,107 +97,129 @@ pub fn read(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Repr
             return Err(of_file(path, &format!("the realm {name:?} stands here twice")));
         }
     }
-    Ok(found)
-}
-
-fn read_folder(folder: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {
-    let entries = fs::read_dir(folder).map_err(|error| of_file(folder, &error.to_string()))?;
-    let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
-    paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
-    // `x-users-10.json` after `x-users-9.json`.
-    paths.sort_by_key(|path| (path.as_os_str().len(), path.clone()));
-    let (users, realms): (Vec<_>, Vec<_>) =
-        paths.into_iter().partition(|path| realm_of_users(path).is_some());
-    let mut found = Vec::new();
-    for path in realms {
-        found.extend(read_file(&path, placeholders)?);
-    }
-    for path in users {
-        let of = realm_of_users(&path).unwrap_or_default();
-        let realm = found.iter_mut().find(|realm| realm.get("realm").and_then(Value::as_str) == Some(of));
+    for path in users_files {
+        let name = realm_of_users(&path).unwrap_or_default();
+        let realm = sources.iter_mut().find(|realm| realm.name() == Some(name));
         let realm = realm
-            .ok_or_else(|| of_file(&path, &format!("there is no file of the realm {of:?} beside it")))?;
-        for more in read_file(&path, placeholders)? {
-            build::append_users(realm, more, &path.display().to_string())?;
+            .ok_or_else(|| of_file(&path, &format!("there is no file of the realm {name:?} beside it")))?;
+        for document in documents(&path, progress)? {
+            realm.append_users(Source::read(&Arc::new(document), String::new(), placeholders.as_ref())?);
         }
     }
-    Ok(found)
+    Ok(sources)
+}
+
+/// Reads the realms of these files. Documents of other kinds are passed over.
+fn realms(
+    paths: &[PathBuf],
+    in_folder: bool,
+    placeholders: Option<&Arc<Placeholders>>,
+    progress: &Progress,
+) -> Result<Vec<Source>, Error> {
+    let (mut sources, mut manifests) = (Vec::new(), Vec::new());
+    for path in paths {
+        for document in documents(path, progress)?.into_iter().map(Arc::new) {
+            let value = outline(&document)?;
+            if kubernetes::is_resource(&value) {
+                manifests.push((document, value));
+            } else if in_folder && document.input.is_yaml && value.get("realm").is_none() {
+                let place = document.input.place(document.line(0), &document.root);
+                tracing::warn!("{place}: skipped, because it has no field \"realm\"");
+            } else {
+                sources.push(Source::read(&document, String::new(), placeholders)?);
+            }
+        }
+    }
+    let all = manifests.iter().flat_map(|(_, value)| kubernetes::resources(value));
+    let secrets: Vec<_> = all.map(|(_, resource)| resource).filter(|one| one["kind"] == "Secret").collect();
+    for (document, value) in &manifests {
+        let resources = kubernetes::resources(value).into_iter();
+        for (path, import) in resources.filter(|(_, one)| one["kind"] == "KeycloakRealmImport") {
+            let inner = format!("{path}.spec.realm");
+            if !import["spec"]["realm"].is_object() {
+                let line = document.line(file::locate(&document.text, 0, &inner));
+                let place = document.input.place(line, &format!("{}{inner}", document.root));
+                return Err(wrong(&place, "expected a realm"));
+            }
+            let own = placeholders.map(|values| Arc::new(kubernetes::placeholders(values, import, &secrets)));
+            sources.push(Source::read(document, inner, own.as_ref())?);
+        }
+    }
+    Ok(sources)
+}
+
+/// Reads a document as it is written, to find out what kind it is.
+fn outline(document: &Document) -> Result<Value, Error> {
+    file::read(&document.text, 0, &Shape::Any, file::Dialect::default()).map_err(|fault| {
+        let path = file::path(&document.root, &fault.path);
+        wrong(&document.input.place(document.line(fault.at), &path), &fault.cause)
+    })
+}
+
+fn documents(path: &Path, progress: &Progress) -> Result<Vec<Document>, Error> {
+    let input = Arc::new(Input::new(path)?);
+    if !is_yaml(&input).map_err(|error| input.failed(&error))? {
+        return split::documents(&input, 1, progress);
+    }
+    let text = input.open(0).and_then(|reader| input::read_at_most(reader, yaml::MAX_SIZE));
+    let mut documents = Vec::new();
+    for (line, json) in yaml::to_json(path, &text.map_err(|error| input.failed(&error))?)? {
+        documents.extend(split::documents(&Arc::new(Input::of_yaml(path, json)), line, progress)?);
+    }
+    Ok(documents)
+}
+
+/// Decides by the extension, or else by the first character.
+fn is_yaml(input: &Input) -> std::io::Result<bool> {
+    let mut head = Vec::new();
+    input.open(0)?.take(1024).read_to_end(&mut head)?;
+    Ok(match (extension(&input.path).as_deref(), head.trim_ascii_start().first()) {
+        (Some("yaml" | "yml"), _) => true,
+        (_, None | Some(b'{' | b'[' | b'/')) | (Some("json"), Some(b'#')) => false,
+        _ => true,
+    })
+}
+
+fn extension(path: &Path) -> Option<String> {
+    Some(path.extension()?.to_str()?.to_ascii_lowercase())
+}
+
+/// The realm and users files of a folder. Links are followed, and subfolders such as Kubernetes' `..data` are not read.
+fn list(folder: &Path) -> Result<Vec<PathBuf>, Error> {
+    let entries = fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    let mut paths: Vec<PathBuf> = entries.map_err(|error| of_file(folder, &error.to_string()))?;
+    paths.retain(|path| {
+        let Some(extension) = extension(path).filter(|found| EXTENSIONS.contains(&found.as_str())) else {
+            return false;
+        };
+        // macOS keeps a file's metadata in `._<name>`.
+        let is_metadata = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"._"));
+        let has_json_twin = extension != "json" && path.with_extension("json").exists();
+        if has_json_twin {
+            tracing::warn!("{}: skipped in favor of the JSON file of the same name", path.display());
+        }
+        !is_metadata && !has_json_twin && !path.is_dir()
+    });
+    // `x-users-10.json` after `x-users-9.json`.
+    paths.sort_by_cached_key(|path| (path.as_os_str().len(), path.clone()));
+    Ok(paths)
 }
 
 /// The realm whose users a file holds, by the file's name; none for other files.
 pub fn realm_of_users(path: &Path) -> Option<&str> {
-    let name = path.file_name()?.to_str()?;
-    let realm = users_of(name)?;
+    extension(path).filter(|found| EXTENSIONS.contains(&found.as_str()))?;
+    let stem = path.file_stem()?.to_str()?;
+    let realm = users_of(stem)?;
     // A realm's own name may end in `-federated`.
-    let (longer, _) = name.rsplit_once("-users-")?;
-    Some(if path.with_file_name(format!("{longer}-realm.json")).exists() { longer } else { realm })
+    let (longer, _) = stem.rsplit_once("-users-")?;
+    let has_file = |extension| path.with_file_name(format!("{longer}-realm.{extension}")).exists();
+    Some(if longer != realm && EXTENSIONS.into_iter().any(has_file) { longer } else { realm })
 }
 
-/// The realm of a users file: `<realm>-users-N.json`, or `<realm>-federated-users-N.json`.
-fn users_of(name: &str) -> Option<&str> {
-    let (front, number) = name.strip_suffix(".json")?.rsplit_once('-')?;
+/// The realm in the stem of a users file: `<realm>-users-N`, or `<realm>-federated-users-N`.
+fn users_of(stem: &str) -> Option<&str> {
+    let (front, number) = stem.rsplit_once('-')?;
     let is_number = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
     let realm = front.strip_suffix("-federated-users").or_else(|| front.strip_suffix("-users"))?;
     is_number.then_some(realm)
-}
-
-/// JSON without the byte order mark that editors on Windows put before it (RFC 8259 section 8.1).
-pub fn without_mark(json: &[u8]) -> &[u8] {
-    json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json)
-}
-
-#[expect(clippy::disallowed_methods, reason = "an import runs before the server serves")]
-fn read_file(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {
-    let size = fs::metadata(path).map_err(|error| of_file(path, &error.to_string()))?.len();
-    if size > MAX_FILE {
-        return Err(of_file(path, "is larger than 1 GiB"));
-    }
-    let text = fs::read(path).map_err(|error| of_file(path, &error.to_string()))?;
-    let mut value: Value =
-        serde_json::from_slice(without_mark(&text)).map_err(|error| of_file(path, &error.to_string()))?;
-    let filled = placeholders.map_or(Ok(()), |placeholders| placeholders.fill(path, &mut value));
-    filled.map_err(|error| match error {
-        Error::Invalid { field, rule } => of_file(path, &format!("{field} {rule}")),
-        other => other,
-    })?;
-    let items = match value {
-        Value::Array(items) => items,
-        single => vec![single],
-    };
-    let object = |item| match item {
-        Value::Object(members) => Ok(members),
-        _ => Err(of_file(path, "holds something that is not a realm")),
-    };
-    items.into_iter().map(object).collect()
-}
-
-fn of_file(path: &Path, rule: &str) -> Error {
-    wrong(&path.display().to_string(), rule)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_listed_variables_are_read() {
-        let placeholders = Placeholders([("HOST".to_owned(), "x.org".to_owned())].into());
-
-        assert_eq!(placeholders.replace("https://${HOST}/${env.HOST}"), "https://x.org/x.org");
-        assert_eq!(
-            placeholders.replace("${PATH} ${client_account} ${role_x:y}"),
-            "${PATH} ${client_account} ${role_x:y}"
-        );
-        assert_eq!(placeholders.replace("${PORT:8080}"), "8080");
-        assert_eq!(placeholders.replace("${HOST"), "${HOST");
-        assert_eq!(placeholders.replace("${HOST}ab${cd"), "x.orgab${cd");
-    }
-
-    #[test]
-    fn users_files_name_their_realm() {
-        assert_eq!(users_of("my-realm-users-0.json"), Some("my-realm"));
-        assert_eq!(users_of("my-federated-users-12.json"), Some("my"));
-        assert_eq!(users_of("my-realm.json"), None);
-        assert_eq!(users_of("my-users-x.json"), None);
-    }
 }

@@ -24,6 +24,19 @@ pub(super) struct Names {
 }
 
 impl Names {
+    /// A copy of the names alone.
+    pub(super) fn without_findings(&self) -> Self {
+        Self {
+            clients: self.clients.clone(),
+            roles: self.roles.clone(),
+            scopes: self.scopes.clone(),
+            groups: self.groups.clone(),
+            flows: self.flows.clone(),
+            configs: self.configs.clone(),
+            ..Self::default()
+        }
+    }
+
     /// The role of that name.
     pub(super) fn role(&self, client: Option<&str>, name: &str, path: &str) -> Result<RoleId, Error> {
         let key = (client.map(str::to_owned), name.to_owned());

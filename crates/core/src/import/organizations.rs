@@ -1,33 +1,24 @@
 //! Organizations, whose members are named in them.
 
-use std::collections::HashMap;
-
-use keyraft_model::{Group, Membership, Organization};
+use keyraft_model::{Group, Organization};
 use serde_json::Value;
 
 use super::{
     groups,
+    members::Members,
     names::Names,
     shape::{entity, give_id, lists_in, members, take_list, text, wrong},
 };
-use crate::{
-    Error,
-    image::{Representation, UserImage},
-};
+use crate::{Error, image::Representation};
 
-/// Takes the organizations out of a representation, and makes its users their members and its identity providers theirs.
+/// Takes the organizations out of a representation, collects their members, and links their identity providers.
 pub(super) fn build(
     given: &mut Representation,
-    users: &mut [UserImage],
+    all_members: &mut Members,
     all_groups: &mut Vec<Group>,
     names: &mut Names,
 ) -> Result<Vec<Organization>, Error> {
     let values = take_list(given, "organizations", "$")?;
-    if values.is_empty() {
-        return Ok(Vec::new());
-    }
-    let places: HashMap<String, usize> =
-        users.iter().enumerate().map(|(place, image)| (image.user.username.clone(), place)).collect();
     let mut organizations: Vec<Organization> = Vec::with_capacity(values.len());
     for (place, value) in values.into_iter().enumerate() {
         let path = format!("$.organizations[{place}]");
@@ -47,16 +38,10 @@ pub(super) fn build(
             return Err(wrong(&path, &format!("the organization {name:?} stands here twice")));
         }
         let own = groups::tree(top, &format!("{path}.groups"), Some(&organization.id), names)?;
-        for member in &of_users {
-            let username = member["username"].as_str().unwrap_or_default();
-            let managed = member["membershipType"].as_str() == Some("MANAGED");
-            match places.get(&username.to_lowercase()).and_then(|place| users.get_mut(*place)) {
-                Some(image) => {
-                    image.user.organizations.push(Membership { id: organization.id.clone(), managed });
-                    join(image, member, &own, &path, names);
-                }
-                None => names.findings.dropped.push(format!("{path}.members: the user {username:?}")),
-            }
+        all_members
+            .add_organization(organization.id.clone(), own.iter().map(|group| group.id.clone()).collect());
+        for member in of_users.iter().filter_map(Value::as_object) {
+            all_members.add(place, member, &mut names.findings);
         }
         for alias in of_brokers.iter().filter_map(|broker| broker["alias"].as_str()) {
             if !link(given, alias, &organization) {
@@ -67,16 +52,6 @@ pub(super) fn build(
         organizations.push(organization);
     }
     Ok(organizations)
-}
-
-/// Puts a member into the groups that he names by their ids, as far as they are the organization's own.
-fn join(image: &mut UserImage, member: &Value, own: &[Group], path: &str, names: &mut Names) {
-    for id in member["groups"].as_array().into_iter().flatten() {
-        match own.iter().find(|group| *id == group.id.as_str()) {
-            Some(group) => image.groups.push(group.id.clone()),
-            None => names.findings.dropped.push(format!("{path}.members: the group {id}")),
-        }
-    }
 }
 
 /// Has an identity provider of the representation name its organization. Says whether it is there.

@@ -10,11 +10,12 @@ mod write;
 use keyraft_model::{Client, ClientUuid, Group, Rest, Role, RoleId, UserId};
 use serde_json::Value;
 
-use super::{Progress, hash_passwords};
+use super::{Progress, hash_passwords, masked};
 use crate::{
     Core, Error, RealmView, audit,
     authority::Authority,
     image::{ClientImage, UserImage},
+    json,
     overlay::text,
     realms::MASKED,
 };
@@ -54,6 +55,19 @@ pub struct Done {
     pub id: String,
     /// What came of it.
     pub given: Rest,
+}
+
+impl Done {
+    /// Whether a line about a masked secret is about this.
+    fn owns(&self, line: &str) -> bool {
+        let list = match self.kind {
+            "CLIENT" => "clients",
+            "IDP" => "identityProviders",
+            "USER" => "users",
+            _ => return false,
+        };
+        line.starts_with(&format!("$.{list}[{:?}]", self.name))
+    }
 }
 
 /// What is imported, of each kind, with what it replaces.
@@ -106,7 +120,12 @@ impl Core {
         let all_clients = self.list_clients(view, None, 0, None).await?;
         let client_id_of: Vec<(String, ClientUuid)> =
             all_clients.into_iter().map(|client| (client.client_id, client.id)).collect();
-        let plan = self.plan(view, given, if_exists, &client_id_of).await?;
+        let mut given = given.clone();
+        json::strip_nulls(&mut given);
+        let mut masks = masked::in_realm(&mut given, self.masked_secrets());
+        let plan = self.plan(view, &given, if_exists, &client_id_of).await?;
+        // Whatever is skipped keeps the secret that it has.
+        masks.retain(|line| !plan.skipped.iter().any(|skipped| skipped.owns(line)));
         self.may_replace(view, &plan, by).await?;
         let mut built = write::build(view, &plan, &client_id_of, now)?;
         self.may_give_all(view, &built, &client_id_of, by).await?;
@@ -119,6 +138,7 @@ impl Core {
             Error::Conflict { what: "row", .. } => there("Duplicate resource error".to_owned()),
             other => other,
         })?;
+        masked::log(&view.realm.realm, &masks);
         Ok(done)
     }
 }

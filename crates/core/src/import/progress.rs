@@ -1,10 +1,11 @@
-//! How far an import has come, for whoever waits in front of it.
+//! The progress of an import or export, for display on a terminal.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// Counts that an import moves while it runs.
+/// Counters that an import or export advances while it runs.
 #[derive(Debug, Default)]
 pub struct Progress {
+    found: AtomicUsize,
     users: AtomicUsize,
     to_hash: AtomicUsize,
     hashed: AtomicUsize,
@@ -12,33 +13,47 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Users are to be written, and so many of them bring a password in clear.
-    pub(super) fn expect(&self, users: usize, to_hash: usize) {
+    /// Counts a user that the first pass over the files has found.
+    pub(super) fn found_user(&self) {
+        self.found.fetch_add(1, Relaxed);
+    }
+
+    /// Adds users that are to be written.
+    pub fn expect_users(&self, users: usize) {
         self.users.fetch_add(users, Relaxed);
-        self.to_hash.fetch_add(to_hash, Relaxed);
+    }
+
+    pub(super) fn expect_hashes(&self, count: usize) {
+        self.to_hash.fetch_add(count, Relaxed);
     }
 
     pub(super) fn hashed_one(&self) {
         self.hashed.fetch_add(1, Relaxed);
     }
 
-    /// The transaction begins, perhaps once more.
-    pub(super) fn begin_writing(&self) {
+    /// Resets the number of written users at the start of a transaction, which may be a retry.
+    pub fn begin_writing(&self) {
         self.written.store(0, Relaxed);
     }
 
-    pub(crate) fn written(&self, users: usize) {
+    /// Adds users that have been written.
+    pub fn written(&self, users: usize) {
         self.written.fetch_add(users, Relaxed);
     }
 
-    /// What to tell of it; nothing while nobody is known.
+    /// The line to show; `None` until there is a user.
     pub fn line(&self) -> Option<String> {
-        let count = |counter: &AtomicUsize| counter.load(Relaxed);
-        let (users, to_hash, hashed) = (count(&self.users), count(&self.to_hash), count(&self.hashed));
-        match (users, hashed < to_hash) {
-            (0, _) => None,
-            (_, true) => Some(format!("hashing passwords: {hashed} of {to_hash}")),
-            (_, false) => Some(format!("writing users: {} of {users}", count(&self.written))),
+        let [found, users, to_hash, hashed, written] =
+            [&self.found, &self.users, &self.to_hash, &self.hashed, &self.written]
+                .map(|count| count.load(Relaxed));
+        // An export expects no service accounts.
+        let users = users.max(written);
+        let hashing = format!("hashing passwords: {hashed} of {to_hash}");
+        match (users, written, hashed < to_hash) {
+            (0, ..) => (found > 0).then(|| format!("reading files: {found} users")),
+            (_, 0, true) => Some(hashing),
+            (_, _, true) => Some(format!("writing users: {written} of {users}; {hashing}")),
+            (_, _, false) => Some(format!("writing users: {written} of {users}")),
         }
     }
 }
@@ -48,11 +63,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_tells_of_passwords_first_and_of_rows_then() {
+    fn the_line_follows_reading_hashing_and_writing() {
         let progress = Progress::default();
         assert_eq!(progress.line(), None);
 
-        progress.expect(3, 1);
+        progress.found_user();
+        assert_eq!(progress.line().as_deref(), Some("reading files: 1 users"));
+
+        progress.expect_users(3);
+        progress.expect_hashes(1);
         assert_eq!(progress.line().as_deref(), Some("hashing passwords: 0 of 1"));
 
         progress.hashed_one();

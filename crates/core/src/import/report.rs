@@ -9,8 +9,9 @@ mod policies;
 mod profile;
 mod settings;
 mod unread;
+mod users;
 
-use std::{collections::BTreeMap, fmt};
+use std::fmt;
 
 use super::complete::Completion;
 use crate::image::RealmImage;
@@ -18,23 +19,53 @@ use crate::image::RealmImage;
 /// Names of a few users are enough to find the rest.
 const FEW: usize = 5;
 
+/// The most lines of one kind that are kept, because each of a million users may cause one.
+const MAX_LINES: usize = 1_000;
+
+/// A list of findings that keeps its first lines and counts the rest.
+#[derive(Debug, Default)]
+pub(super) struct Lines {
+    first: Vec<String>,
+    omitted: usize,
+}
+
+impl Lines {
+    pub(super) fn push(&mut self, line: String) {
+        if self.first.len() < MAX_LINES {
+            self.first.push(line);
+        } else {
+            self.omitted += 1;
+        }
+    }
+
+    pub(super) fn extend(&mut self, lines: impl IntoIterator<Item = String>) {
+        for line in lines {
+            self.push(line);
+        }
+    }
+
+    fn append_to(self, list: &mut Vec<String>) {
+        list.extend(self.first);
+        list.extend((self.omitted > 0).then(|| format!("and {} more", self.omitted)));
+    }
+}
+
 /// What the readers of a representation noted on the way.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
     /// Configured, but not built: whoever depends on it is refused.
-    pub(super) unbuilt: Vec<String>,
-    /// Credentials of kinds that are not built, and whose they are.
-    pub(super) credentials: BTreeMap<String, Vec<String>>,
+    pub(super) unbuilt: Lines,
     /// Kept and exported again, but not read.
-    pub(super) kept: Vec<String>,
+    pub(super) kept: Lines,
     /// Placeholders that nobody replaced, by path.
-    pub(super) literals: Vec<String>,
-    /// The result of migrating and completing the representation.
-    pub(super) completion: Completion,
+    pub(super) literals: Lines,
+    /// The masked credentials of streamed users.
+    pub(super) masked: Lines,
     /// Left out, because it names what is not there.
-    pub(super) dropped: Vec<String>,
+    pub(super) dropped: Lines,
     /// Made, because it is held and was not there.
-    pub(super) made: Vec<String>,
+    pub(super) made: Lines,
+    pub(super) users: users::Tally,
 }
 
 /// What happened to a realm.
@@ -62,6 +93,8 @@ pub struct Report {
     pub ignored: Vec<String>,
     /// The changes that were made because an older Keycloak wrote the file.
     pub migrated: Vec<String>,
+    /// The secrets that were `**********`, by path, each with what became of it.
+    pub masked: Vec<String>,
     /// Placeholders of variables that nobody replaced, by path: they were taken to the letter.
     pub literals: Vec<String>,
     /// What names something that is not there, and was left out.
@@ -77,17 +110,16 @@ pub struct Report {
 }
 
 impl Report {
-    pub(super) fn of(image: &RealmImage, findings: Findings, outcome: Outcome) -> Self {
-        let (mut unbuilt, mut ignored) = (Vec::new(), Vec::new());
-        integrations::linked_users(image, &mut unbuilt, &mut ignored);
-        integrations::keys_and_listeners(image, &mut ignored);
-        settings::client_attributes(image, &mut unbuilt, &mut ignored);
-        policies::client_policies(image, &mut unbuilt);
-        unbuilt.extend(findings.unbuilt);
-        for (kind, owners) in findings.credentials {
-            let owners = few(&owners);
-            unbuilt.push(format!("credentials of kind {kind:?} are not built and sign nobody in: {owners}"));
-        }
+    pub(super) fn of(image: &RealmImage, findings: Findings, completion: Completion) -> Self {
+        let mut report = Self::skipped(&image.parts.realm.realm);
+        (report.outcome, report.clients) = (Outcome::Created, image.clients.len());
+        findings.users.report_linked(image, &mut report);
+        integrations::keys_and_listeners(image, &mut report.ignored);
+        settings::client_attributes(image, &mut report.unbuilt, &mut report.ignored);
+        policies::client_policies(image, &mut report.unbuilt);
+        unread::unread(image, &mut report.kept);
+        report.add(image, findings);
+        let (mut unbuilt, mut ignored) = (report.unbuilt, report.ignored);
         flows::flows(image, &mut unbuilt, &mut ignored);
         actions::actions(image, &mut unbuilt, &mut ignored);
         clients::clients(image, &mut unbuilt);
@@ -96,23 +128,33 @@ impl Report {
         policies::registration_policies(image, &mut unbuilt);
         profile::profile(image, &mut unbuilt);
         mappers::mappers(image, &mut unbuilt, &mut ignored);
-        settings::realm(image, &findings.completion.contradicting, &mut unbuilt, &mut ignored);
-        ignored.extend(findings.completion.ignored);
-        let mut kept = findings.kept;
-        unread::unread(image, &mut kept);
-        Self {
-            realm: image.parts.realm.realm.clone(),
-            outcome,
-            unbuilt,
-            ignored,
-            migrated: findings.completion.migrated,
-            literals: findings.literals,
-            dropped: findings.dropped,
-            made: findings.made,
-            kept,
-            clients: image.clients.len(),
-            users: image.users.len(),
+        settings::realm(image, &completion.contradicting, &mut unbuilt, &mut ignored);
+        ignored.extend(completion.ignored);
+        Self { unbuilt, ignored, migrated: completion.migrated, ..report }
+    }
+
+    /// Adds the findings about the users that were streamed.
+    pub(super) fn add_streamed(&mut self, image: &RealmImage, findings: Findings) {
+        findings.users.report_linked(image, self);
+        self.add(image, findings);
+    }
+
+    fn add(&mut self, image: &RealmImage, findings: Findings) {
+        findings.unbuilt.append_to(&mut self.unbuilt);
+        findings.kept.append_to(&mut self.kept);
+        findings.literals.append_to(&mut self.literals);
+        findings.masked.append_to(&mut self.masked);
+        findings.dropped.append_to(&mut self.dropped);
+        findings.made.append_to(&mut self.made);
+        findings.users.report(image, self);
+    }
+
+    /// Writes the report to the log, with a warning for each masked secret.
+    pub fn log(&self) {
+        for line in (Self { masked: Vec::new(), ..self.clone() }).to_string().lines() {
+            tracing::info!("import: {line}");
         }
+        super::masked::log(&self.realm, &self.masked);
     }
 
     pub(super) fn skipped(realm: &str) -> Self {
@@ -122,6 +164,7 @@ impl Report {
             unbuilt: Vec::new(),
             ignored: Vec::new(),
             migrated: Vec::new(),
+            masked: Vec::new(),
             literals: Vec::new(),
             dropped: Vec::new(),
             made: Vec::new(),
@@ -146,8 +189,9 @@ impl fmt::Display for Report {
             ("  NOT BUILT in this release; whoever depends on it is refused:", &self.unbuilt),
             ("  NOT BUILT in this release; nobody is refused, things go on without it:", &self.ignored),
             ("  migrated, because an older Keycloak wrote the file:", &self.migrated),
+            ("  secrets that are masked in the file:", &self.masked),
             (
-                "  placeholders taken to the letter; set the variables and list them in KEYRAFT_IMPORT_VARIABLES:",
+                "  placeholders kept as text; set the variables, and list the server's own in KEYRAFT_IMPORT_VARIABLES:",
                 &self.literals,
             ),
             ("  left out, because it names what is not there:", &self.dropped),

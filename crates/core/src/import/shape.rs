@@ -4,7 +4,7 @@ use keyraft_model::Rest;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
-use crate::{Error, image::Representation};
+use crate::{Error, image::Representation, json::strip_nulls};
 
 /// Ids are at most this long, as in Keycloak.
 const MAX_ID: usize = 36;
@@ -19,23 +19,11 @@ where
     {
         return Err(wrong(&format!("{path}.id"), "an id is text of 1 to 36 characters"));
     }
-    members.retain(|name, value| !value.is_null() && !name.starts_with('_'));
-    members.values_mut().for_each(prune);
+    members.retain(|name, _| !name.starts_with('_'));
+    strip_nulls(&mut members);
     convert::<T>(&mut members);
     let read = serde_path_to_error::deserialize(Value::Object(members));
     read.map_err(|error| wrong(&format!("{path}.{}", error.path()), &error.inner().to_string()))
-}
-
-/// Removes `null` members, at any depth.
-pub(super) fn prune(value: &mut Value) {
-    match value {
-        Value::Object(members) => {
-            members.retain(|_, value| !value.is_null());
-            members.values_mut().for_each(prune);
-        }
-        Value::Array(items) => items.iter_mut().for_each(prune),
-        _ => {}
-    }
 }
 
 /// Takes an array out of an object; none is an empty one.

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{
     names::Names,
     roles::take_held,
-    shape::{entity, give_id, lists_in, members, prune, take_list, take_texts, text, wrong},
+    shape::{entity, give_id, lists_in, members, take_list, take_texts, text, wrong},
 };
 use crate::{
     Error,
@@ -30,7 +30,7 @@ const DERIVED: [&str; 9] = [
     "serviceAccountClientId",
 ];
 
-/// Our own member of a user from a users file: where he stood, for messages.
+/// The field that carries the file, line and JSON path of a user, for messages.
 pub(super) const PLACE: &str = "_place";
 
 const OFFLINE: &str = "offline_access";
@@ -48,44 +48,50 @@ pub(super) fn build(
     let mut users: Vec<UserImage> = Vec::with_capacity(values.len());
     let (mut taken, mut ids) = (HashSet::new(), HashSet::new());
     for (place, value) in values.into_iter().enumerate() {
-        let path = value[PLACE].as_str().map_or_else(|| format!("$.users[{place}]"), str::to_owned);
-        let name = value["username"].as_str().map(str::to_owned);
-        let image = user(members(value, &path)?, &path, names, now).map_err(|error| match (error, name) {
-            (Error::Invalid { field, rule }, Some(name)) => wrong(&format!("{field} (user {name:?})"), &rule),
-            (other, _) => other,
-        })?;
+        let in_file = value[PLACE].as_str().map(str::to_owned);
+        let path = in_file.clone().unwrap_or_else(|| format!("$.users[{place}]"));
+        let image = UserImage { place: in_file, ..user(members(value, &path)?, &path, names, now)? };
         if !taken.insert(image.user.username.clone()) || !ids.insert(image.user.id.clone()) {
-            return Err(wrong(&path, &format!("the user {:?} stands here twice", image.user.username)));
+            return Err(listed_twice(&path, &image.user.username));
         }
         users.push(image);
     }
     Ok(users)
 }
 
-/// Refuses two users of one address by their names; the database would only say that some key is taken.
-///
-/// In an export they pass with a warning: a realm that forbids shared addresses keeps those that it had before.
+/// The error for a user whose username or id an earlier one has.
+pub(super) fn listed_twice(path: &str, username: &str) -> Error {
+    wrong(path, &format!("the user {username:?} stands here twice"))
+}
+
+/// Refuses two users of one email address by their names; the database would only say that some key is taken.
 pub(super) fn check_emails(image: &mut RealmImage, is_export: bool) -> Result<(), Error> {
-    let realm = &image.parts.realm;
-    if realm.duplicate_emails_allowed {
+    if image.parts.realm.duplicate_emails_allowed {
         return Ok(());
     }
     let mut owners = HashMap::new();
-    for UserImage { user, shares_email, .. } in &mut image.users {
-        let User { username, email, .. } = &*user;
-        if let Some(email) = email
-            && let Some(other) = owners.insert(email, username)
+    for entry in &mut image.users {
+        if let Some(email) = entry.user.email.clone()
+            && let Some(other) = owners.insert(email, entry.user.username.clone())
         {
-            let rule =
-                format!("{other:?} and {username:?} share {email:?}, and duplicateEmailsAllowed is off");
-            let place = format!("$.users of the realm {:?}", realm.realm);
-            if !is_export {
-                return Err(wrong(&place, &rule));
-            }
-            tracing::warn!("{place}: {rule}");
-            *shares_email = true;
+            shared_email(entry, &other, is_export)?;
         }
     }
+    Ok(())
+}
+
+/// Refuses a user whose email address `owner` has too.
+///
+/// In an export they pass with a warning: a realm that forbids shared addresses keeps those that it had before.
+pub(super) fn shared_email(image: &mut UserImage, owner: &str, is_export: bool) -> Result<(), Error> {
+    let (username, email) = (&image.user.username, image.user.email.as_deref().unwrap_or_default());
+    let rule = format!("{owner:?} and {username:?} share {email:?}, and duplicateEmailsAllowed is off");
+    let place = image.place.as_deref().unwrap_or("$.users");
+    if !is_export {
+        return Err(wrong(place, &rule));
+    }
+    tracing::warn!("{place}: {rule}");
+    image.shares_email = true;
     Ok(())
 }
 
@@ -131,10 +137,31 @@ pub(super) fn add_service_accounts(
     }
 }
 
-fn user(mut given: Rest, path: &str, names: &mut Names, now: UnixMs) -> Result<UserImage, Error> {
+/// Builds one user, and names them in an error.
+pub(super) fn user(given: Rest, path: &str, names: &mut Names, now: UnixMs) -> Result<UserImage, Error> {
+    let name = given.get("username").and_then(Value::as_str).map(str::to_owned);
+    build_user(given, path, names, now).map_err(|error| match (error, name) {
+        (Error::Invalid { field, rule }, Some(name)) => wrong(&format!("{field} (user {name:?})"), &rule),
+        (other, _) => other,
+    })
+}
+
+/// Moves the attributes that stand for a user's own fields into those fields. As in Keycloak, the attribute wins.
+fn lift_attributes(given: &mut Rest) {
+    for name in ["username", "firstName", "lastName", "email"] {
+        let values =
+            given.get_mut("attributes").and_then(Value::as_object_mut).and_then(|map| map.shift_remove(name));
+        if let Some(first) = values.as_ref().and_then(|values| values.get(0)) {
+            given.insert(name.into(), first.clone());
+        }
+    }
+}
+
+fn build_user(mut given: Rest, path: &str, names: &mut Names, now: UnixMs) -> Result<UserImage, Error> {
     super::complete::user(&mut given);
     give_id(&mut given);
     lists_in(&mut given, "attributes");
+    lift_attributes(&mut given);
     let username = lower(text(&given, "username", path)?);
     given.insert("username".into(), json!(username));
     let service_client = match given.get("serviceAccountClientId").and_then(Value::as_str) {
@@ -209,7 +236,6 @@ fn credentials(
     for (place, value) in take_list(given, "credentials", path)?.into_iter().enumerate() {
         let path = format!("{path}.credentials[{place}]");
         let mut credential = members(value, &path)?;
-        credential.values_mut().for_each(prune);
         must_change |= credential.get("temporary").and_then(Value::as_bool) == Some(true);
         if let Some(Value::String(clear)) = credential.get("value")
             && !clear.is_empty()
@@ -221,7 +247,7 @@ fn credentials(
         for name in ["value", "temporary"] {
             credential.shift_remove(name);
         }
-        renew(&mut credential);
+        super::credentials::renew(&mut credential);
         give_id(&mut credential);
         for name in ["secretData", "credentialData"] {
             if let Some(data) = credential.get_mut(name)
@@ -236,50 +262,20 @@ fn credentials(
             return Err(wrong(&path, "a credential without type"));
         }
         credential.priority = PRIORITY_STEP * (1 + i64::try_from(image.credentials.len()).unwrap_or(0));
-        judge(&credential, username, &path, names);
+        check_hash(&credential, username, &path, names);
         image.credentials.push(credential);
     }
     Ok(must_change)
 }
 
-/// Notes a credential that this release cannot check: its owner cannot sign in with it.
-fn judge(credential: &Credential, username: &str, path: &str, names: &mut Names) {
-    match credential.kind.as_str() {
-        "password" | "password-history" => {
-            if let Err(error) = Hash::from_keycloak(&credential.credential_data, &credential.secret_data) {
-                let finding = format!("{path}: the password of {username:?} cannot be checked: {error}");
-                names.findings.unbuilt.push(finding);
-            }
-        }
-        "otp" => {}
-        kind => names.findings.credentials.entry(kind.to_owned()).or_default().push(username.to_owned()),
+/// Notes a password hash that this release cannot check: its owner cannot sign in with it.
+fn check_hash(credential: &Credential, username: &str, path: &str, names: &mut Names) {
+    if matches!(credential.kind.as_str(), "password" | "password-history")
+        && let Err(error) = Hash::from_keycloak(&credential.credential_data, &credential.secret_data)
+    {
+        names
+            .findings
+            .unbuilt
+            .push(format!("{path}: the password of {username:?} cannot be checked: {error}"));
     }
-}
-
-/// Credentials of exports before Keycloak 8 become what Keycloak makes of them.
-fn renew(credential: &mut Rest) {
-    let Some(hashed) = credential.remove("hashedSaltedValue") else { return };
-    let mut take = |name: &str| credential.remove(name);
-    let is_otp =
-        take("device").is_some() | take("digits").as_ref().is_some_and(|digits| digits.as_i64() > Some(0));
-    let (salt, iterations, algorithm) = (take("salt"), take("hashIterations"), take("algorithm"));
-    let (counter, period) = (take("counter"), take("period"));
-    let kind = credential.get("type").and_then(Value::as_str).unwrap_or("password").to_owned();
-    let (secret, data) = if matches!(kind.as_str(), "totp" | "hotp") || is_otp {
-        credential.insert("type".into(), json!("otp"));
-        let data = json!({
-            "subType": if kind == "hotp" { "hotp" } else { "totp" },
-            "digits": 6, "counter": counter.unwrap_or(json!(0)), "period": period.unwrap_or(json!(30)),
-            "algorithm": algorithm.unwrap_or(json!("HmacSHA1"))
-        });
-        (json!({"value": hashed}), data)
-    } else {
-        let data = json!({
-            "hashIterations": iterations.unwrap_or(json!(1)),
-            "algorithm": algorithm.unwrap_or(json!("pbkdf2"))
-        });
-        (json!({"value": hashed, "salt": salt}), data)
-    };
-    credential.insert("secretData".into(), Value::String(secret.to_string()));
-    credential.insert("credentialData".into(), Value::String(data.to_string()));
 }

@@ -3,25 +3,23 @@
 //! An export is a backup: it holds password hashes, private keys and secrets in clear, so its files are readable
 //! by their owner alone.
 
+mod output;
+mod writer;
+
 use std::{
     collections::HashSet,
-    fs::{self, File, OpenOptions, Permissions},
-    io::{self, Write as _},
-    os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _},
+    fs,
     path::{Path, PathBuf},
+    sync::atomic::AtomicBool,
 };
 
 use anyhow::{Context as _, bail, ensure};
-use keyraft_core::{
-    export::{self, Options},
-    image::RealmImage,
-    import::files,
-};
-use keyraft_model::Realm;
-use keyraft_store::{Db, realms};
-use serde_json::{Value, json};
+use keyraft_core::import::{Progress, files};
+use keyraft_store::{Db, realms, users};
+use output::Staged;
+use writer::Writer;
 
-use super::offline;
+use super::{import::terminal, offline};
 use crate::{
     cli::{Export, Users, complain, say},
     config::Target,
@@ -31,34 +29,81 @@ use crate::{
 /// Carries out `keyraft export`.
 pub(super) fn run(options: Export) -> anyhow::Result<()> {
     let place = Place::of(&options)?;
-    let config = offline::load(options.settings)?;
+    let Export { settings, realm, users, users_per_file, .. } = options;
+    let config = offline::load(settings)?;
     if let Ok(Target::Sqlite(file)) = config.database_target() {
         // Opening would make one, and a backup of nothing would pass for a backup.
         ensure!(file.exists(), "nothing to export: there is no database {}", file.display());
     }
-    super::runtime(&config)?.block_on(async {
-        let (store, _) = offline::open(&config).await?;
-        let mut images = Vec::new();
-        for name in names(&store, options.realm.as_deref()).await? {
-            let image = export::read(&store, &name).await?;
-            images.push(image.with_context(|| format!("there is no realm {name}"))?);
+    let (names, staged) = terminal::with_progress(|progress| {
+        super::runtime(&config)?.block_on(async {
+            let (store, _) = offline::open(&config).await?;
+            let written =
+                Box::pin(write(&store, &place, realm.as_deref(), users, users_per_file, progress)).await;
+            store.close().await;
+            written
+        })
+    })?;
+    let mut written = HashSet::new();
+    for file in staged {
+        let path = file.publish()?;
+        say(&path.display().to_string());
+        written.insert(path);
+    }
+    if let Place::Folder(folder) = &place {
+        remove_stale(folder, &names, &written)?;
+        if realm.is_none() {
+            warn_of_others(folder, &names);
         }
-        store.close().await;
-        ensure!(!images.is_empty(), "nothing to export: this database holds no realm");
-        match &place {
-            Place::File(path) => in_one_file(path, &images, options.realm.is_some(), options.users),
+    }
+    Ok(())
+}
+
+/// Writes one realm or all from one snapshot, and returns their names and their unpublished files.
+async fn write(
+    store: &Db,
+    place: &Place,
+    only: Option<&str>,
+    layout: Option<Users>,
+    per_file: usize,
+    progress: &Progress,
+) -> anyhow::Result<(Vec<String>, Vec<Staged>)> {
+    let mut names = Vec::new();
+    for (id, name) in realms::names(store).await? {
+        if only.is_none_or(|only| only == name) {
+            if layout != Some(Users::Skip) {
+                let count = users::count(store, &id, &users::UserQuery::default()).await?;
+                progress.expect_users(usize::try_from(count).unwrap_or(0));
+            }
+            names.push(name);
+        }
+    }
+    if let (Some(name), true) = (only, names.is_empty()) {
+        bail!("there is no realm {name}");
+    }
+    ensure!(!names.is_empty(), "nothing to export: this database holds no realm");
+    let is_spoiled = AtomicBool::new(false);
+    let staged = store.read(async |tx| {
+        progress.begin_writing();
+        let writer = |usual| Writer { tx: &tx, progress, users: layout.unwrap_or(usual) };
+        let mut staged = Vec::new();
+        match place {
+            Place::File(path) => {
+                staged.push(
+                    writer(Users::RealmFile).in_one_file(path, &names, only.is_none(), &is_spoiled).await?,
+                );
+            }
             Place::Folder(folder) => {
                 dev::make_folder(folder)?;
-                images
-                    .iter()
-                    .try_for_each(|image| in_folder(folder, image, options.users, options.users_per_file))?;
-                if options.realm.is_none() {
-                    warn_of_others(folder, &images);
+                for name in &names {
+                    staged.extend(writer(Users::DifferentFiles).in_folder(folder, name, per_file).await?);
                 }
-                Ok(())
             }
         }
-    })
+        anyhow::Ok(staged)
+    });
+    let staged = staged.await?;
+    Ok((names, staged))
 }
 
 /// Where the files go.
@@ -81,66 +126,16 @@ impl Place {
     }
 }
 
-async fn names(store: &Db, wanted: Option<&str>) -> anyhow::Result<Vec<String>> {
-    match wanted {
-        Some(name) => Ok(vec![name.to_owned()]),
-        None => Ok(realms::names(store).await?.into_iter().map(|(_, name)| name).collect()),
-    }
-}
-
-fn in_one_file(
-    path: &Path,
-    images: &[RealmImage],
-    only_one: bool,
-    users: Option<Users>,
-) -> anyhow::Result<()> {
-    let options = Options { users: users != Some(Users::Skip), ..Options::BACKUP };
-    let mut realms = Vec::with_capacity(images.len());
-    for image in images {
-        realms.push(Value::Object(export::representation(image, options)?.into_iter().collect()));
-    }
-    // One realm stands alone in its file, several in an array, as Keycloak writes them.
-    match realms.pop() {
-        Some(realm) if only_one => write(path, &realm),
-        last => write(path, &Value::Array(realms.into_iter().chain(last).collect())),
-    }
-}
-
-fn in_folder(folder: &Path, image: &RealmImage, users: Option<Users>, per_file: usize) -> anyhow::Result<()> {
-    let users = users.unwrap_or(Users::DifferentFiles);
-    let name = &image.parts.realm.realm;
-    // A name is part of a file's name here: it must not lead elsewhere.
-    ensure!(!name.contains(['/', '\\']), "the name of the realm {name:?} cannot be part of a file's name");
-    let options = Options { users: users != Users::Skip, ..Options::BACKUP };
-    let mut realm = export::representation(image, options)?;
-    let apart: &[_] = match users {
-        Users::Skip | Users::RealmFile => &[],
-        Users::SameFile | Users::DifferentFiles => {
-            &[("users", "users"), ("federated-users", Realm::FEDERATED_USERS)]
-        }
-    };
-    let apart: Vec<_> =
-        apart.iter().map(|&(kind, member)| (kind, member, realm.shift_remove(member))).collect();
-    write(&folder.join(format!("{name}-realm.json")), &Value::Object(realm.into_iter().collect()))?;
-    let per_file = if users == Users::SameFile { usize::MAX } else { per_file };
-    let mut written = HashSet::new();
-    for (kind, member, people) in apart {
-        let Some(Value::Array(people)) = people else { continue };
-        for (number, people) in people.chunks(per_file).enumerate() {
-            let file = folder.join(format!("{name}-{kind}-{number}.json"));
-            write(&file, &json!({ "realm": name, member: people }))?;
-            written.insert(file);
-        }
-    }
-    remove_stale(folder, name, &written)
-}
-
-/// Removes the users files that an earlier export of the realm left: an import would bring deleted people back.
-fn remove_stale(folder: &Path, realm: &str, written: &HashSet<PathBuf>) -> anyhow::Result<()> {
+/// Removes the users files that an earlier export of these realms left: an import would bring deleted people back.
+fn remove_stale(folder: &Path, realms: &[String], written: &HashSet<PathBuf>) -> anyhow::Result<()> {
     let failed = || format!("cannot remove an earlier export's users from {}", folder.display());
     for entry in fs::read_dir(folder).with_context(failed)? {
         let path = entry.with_context(failed)?.path();
-        if files::realm_of_users(&path) == Some(realm) && !written.contains(&path) {
+        let is_ours = files::realm_of_users(&path).is_some_and(|of| realms.iter().any(|realm| realm == of));
+        if is_ours
+            && path.extension().is_some_and(|extension| extension == "json")
+            && !written.contains(&path)
+        {
             fs::remove_file(&path).with_context(failed)?;
             complain(&format!("removed {}, which an earlier export left", path.display()));
         }
@@ -149,42 +144,14 @@ fn remove_stale(folder: &Path, realm: &str, written: &HashSet<PathBuf>) -> anyho
 }
 
 /// Names the files of realms that were deleted or renamed since. They stay: each may be its realm's last backup.
-fn warn_of_others(folder: &Path, images: &[RealmImage]) {
+fn warn_of_others(folder: &Path, realms: &[String]) {
     for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
         let realm = path.file_name().and_then(|name| name.to_str()?.strip_suffix("-realm.json"));
-        if realm.is_some_and(|realm| images.iter().all(|image| image.parts.realm.realm != realm)) {
+        if realm.is_some_and(|realm| realms.iter().all(|name| name != realm)) {
             complain(&format!(
                 "warning: {} is of no realm here, yet an import of the folder would read it",
                 path.display()
             ));
         }
     }
-}
-
-/// An empty file that its owner alone can read.
-fn create_private(path: &Path) -> io::Result<File> {
-    let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
-    // A file that was there has kept its mode, by which others might read the keys.
-    if file.metadata()?.is_file() {
-        file.set_permissions(Permissions::from_mode(0o600))?;
-        file.set_len(0)?;
-    }
-    Ok(file)
-}
-
-fn write(path: &Path, value: &Value) -> anyhow::Result<()> {
-    let failed = || format!("cannot write {}", path.display());
-    let mut text = serde_json::to_string_pretty(value).with_context(failed)?;
-    text.push('\n');
-    let mut file = create_private(path).with_context(failed)?;
-    file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).with_context(failed)?;
-    say(&path.display().to_string());
-    if files::needs_literal_import(value) {
-        complain(&format!(
-            "warning: an import would see placeholders in {}; {}",
-            path.display(),
-            files::LITERALLY
-        ));
-    }
-    Ok(())
 }

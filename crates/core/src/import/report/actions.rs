@@ -1,8 +1,6 @@
 //! Reports required actions, and keys of their configuration, that are not built.
 
-use std::collections::BTreeMap;
-
-use super::few;
+use super::users::Samples;
 use crate::{
     image::RealmImage,
     required_actions::{Action, unknown_providers},
@@ -32,27 +30,18 @@ pub(super) fn actions(image: &RealmImage, unbuilt: &mut Vec<String>, ignored: &m
                 .push(format!("the required action {alias:?} is not built; users cannot change their email"));
         }
     }
-    owed(image, unbuilt);
 }
 
-fn owed(image: &RealmImage, unbuilt: &mut Vec<String>) {
-    let mut owed: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for entry in &image.users {
-        for alias in entry.user.required_actions.iter().filter(|alias| Action::parse(alias).is_none()) {
-            owed.entry(alias).or_default().push(entry.user.username.clone());
-        }
-    }
+/// Reports the users who owe a required action that is not built.
+pub(super) fn owed(image: &RealmImage, owed: &Samples, unbuilt: &mut Vec<String>) {
     for (alias, owners) in owed {
         let is_enabled =
-            image.parts.required_actions.iter().any(|action| action.enabled && action.alias == alias);
+            image.parts.required_actions.iter().any(|action| action.enabled && action.alias == *alias);
         let effect = if is_enabled {
             "their logins are refused"
         } else {
             "it is disabled, so only their password grants are refused"
         };
-        unbuilt.push(format!(
-            "the required action {alias:?} is not built and is owed by {}; {effect}",
-            few(&owners)
-        ));
+        unbuilt.push(format!("the required action {alias:?} is not built and is owed by {owners}; {effect}"));
     }
 }

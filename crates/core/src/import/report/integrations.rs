@@ -3,7 +3,7 @@
 use keyraft_crypto::keys::KeyMaterial;
 use keyraft_model::component::KEY_PROVIDER;
 
-use super::few;
+use super::users::{Sample, Samples};
 use crate::{federation, image::RealmImage};
 
 /// The effect of a federation provider that is not built.
@@ -38,26 +38,29 @@ pub(super) fn providers(image: &RealmImage, unbuilt: &mut Vec<String>) {
 }
 
 /// Users who are linked to a federation provider, by what happens when they sign in.
-pub(super) fn linked_users(image: &RealmImage, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
-    let (mut local, mut refused) = (Vec::new(), Vec::new());
-    for entry in &image.users {
-        let Some(link) = federation::link(&entry.user) else { continue };
+pub(super) fn linked_users(
+    image: &RealmImage,
+    (linked, with_password): (&Samples, &Samples),
+    unbuilt: &mut Vec<String>,
+    ignored: &mut Vec<String>,
+) {
+    let (mut local, mut refused) = (Sample::default(), Sample::default());
+    for (link, users) in linked {
         let provider = federation::provider_in(&image.parts.realm, &image.parts.components, link);
         if !provider.is_some_and(|provider| provider.enabled) {
-            refused.push(entry.user.username.clone());
-        } else if entry.credentials.iter().any(|credential| credential.kind == "password") {
-            local.push(entry.user.username.clone());
+            refused.merge(users);
+        } else if let Some(users) = with_password.get(link) {
+            local.merge(users);
         }
     }
-    if !refused.is_empty() {
-        let names = few(&refused);
-        unbuilt
-            .push(format!("user federation: {names} cannot sign in; their provider is disabled or missing"));
+    if refused.count > 0 {
+        unbuilt.push(format!(
+            "user federation: {refused} cannot sign in; their provider is disabled or missing"
+        ));
     }
-    if !local.is_empty() {
-        let names = few(&local);
+    if local.count > 0 {
         ignored.push(format!(
-            "user federation: {names} sign in with the password stored here, even if the directory has disabled them"
+            "user federation: {local} sign in with the password stored here, even if the directory has disabled them"
         ));
     }
 }

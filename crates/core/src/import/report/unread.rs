@@ -1,8 +1,5 @@
 //! Reports fields that Keyraft does not know, and only stores and exports.
 
-use std::collections::BTreeMap;
-
-use super::few;
 use crate::{
     image::RealmImage,
     settings::{Settings, realm::FIELDS},
@@ -57,22 +54,4 @@ pub(super) fn unread(image: &RealmImage, kept: &mut Vec<String>) {
         let name = component.name.as_deref().unwrap_or(&component.provider_id);
         note(&format!("$.components[{:?}][{name:?}]", component.provider_type), &component.rest);
     }
-    let mut of_users: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for entry in &image.users {
-        for name in entry.user.rest.keys().filter(|name| *name != "federatedIdentities") {
-            of_users.entry(name).or_default().push(entry.user.username.clone());
-        }
-    }
-    let mut of_credentials: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for entry in &image.users {
-        for name in entry.credentials.iter().flat_map(|credential| credential.rest.keys()) {
-            of_credentials.entry(name).or_default().push(entry.user.username.clone());
-        }
-    }
-    kept.extend(
-        of_credentials
-            .iter()
-            .map(|(name, owners)| format!("$.users[*].credentials[*].{name} ({})", few(owners))),
-    );
-    kept.extend(of_users.iter().map(|(name, owners)| format!("$.users[*].{name} ({})", few(owners))));
 }

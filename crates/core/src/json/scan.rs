@@ -1,33 +1,50 @@
 //! One pass over a body: syntax, types and members together, first fault first.
 
-use keyraft_core::import::files::without_mark;
 use serde_json::{Map, Number, Value};
 
 use super::{
     Fault,
+    coerce::{coerce, expected},
+    file::{Dialect, Step},
     shape::{self, Shape},
+    without_mark,
 };
 
-/// How deeply objects and lists may nest.
+/// How deeply objects and lists may nest in a request body.
 const MAX_DEPTH: usize = 100;
+
+/// The same in a file, which has room for the deepest tree of groups.
+const MAX_FILE_DEPTH: usize = 140;
 
 /// Reads one document from bytes.
 pub(super) struct Scanner<'a> {
-    bytes: &'a [u8],
-    at: usize,
+    pub(super) bytes: &'a [u8],
+    pub(super) at: usize,
     depth: usize,
     lenient: bool,
+    /// The additional syntax of a file; `None` for a request body.
+    pub(super) file: Option<Dialect<'a>>,
+    /// The path of the current value. After a fault, it is the path of the fault.
+    pub(super) path: Vec<Step>,
+    /// The last fault in words. It never quotes a value, which may be a secret.
+    pub(super) cause: String,
 }
 
 impl<'a> Scanner<'a> {
     /// A reader that refuses unknown members.
     pub(super) fn strict(bytes: &'a [u8]) -> Self {
-        Self { bytes: without_mark(bytes), at: 0, depth: 0, lenient: false }
+        let bytes = without_mark(bytes);
+        Self { bytes, at: 0, depth: 0, lenient: false, file: None, path: Vec::new(), cause: String::new() }
     }
 
     /// A reader that drops unknown members of the outermost object.
     pub(super) fn lenient(bytes: &'a [u8]) -> Self {
-        Self { bytes: without_mark(bytes), at: 0, depth: 0, lenient: true }
+        Self { lenient: true, ..Self::strict(bytes) }
+    }
+
+    /// A reader of a file, which keeps unknown members.
+    pub(super) fn of_file(bytes: &'a [u8], dialect: Dialect<'a>) -> Self {
+        Self { bytes, file: Some(dialect), ..Self::strict(bytes) }
     }
 
     /// The whole document as `shape`.
@@ -40,13 +57,19 @@ impl<'a> Scanner<'a> {
         self.value(shape)
     }
 
-    fn value(&mut self, shape: &Shape) -> Result<Value, Fault> {
-        let byte = self.peek().ok_or(Fault::Broken)?;
+    pub(super) fn value(&mut self, shape: &Shape) -> Result<Value, Fault> {
+        let Some(byte) = self.peek() else { return Err(self.broken("a value")) };
+        if self.file.is_some()
+            && let Some(value) = self.file_spelling(byte, shape)?
+        {
+            return Ok(value);
+        }
         if let Shape::OrNothing(wanted) = shape {
-            let (at, depth) = (self.at, self.depth);
+            let (at, depth, steps) = (self.at, self.depth, self.path.len());
             return match self.value(wanted) {
                 Err(Fault::Mismatch | Fault::TooLarge) => {
                     (self.at, self.depth) = (at, depth);
+                    self.path.truncate(steps);
                     let nothing = match **wanted {
                         Shape::Map(_) => Value::Object(Map::new()),
                         _ => Value::Null,
@@ -79,12 +102,12 @@ impl<'a> Scanner<'a> {
                     let members = shape::members(name).ok_or(Fault::Mismatch)?;
                     self.members(|member| members.get(member), name)
                 }
-                _ => Err(Fault::Mismatch),
+                _ => Err(self.unfit(Fault::Mismatch, shape)),
             },
             b'[' => match shape {
                 Shape::Any => self.list(&Shape::Any),
                 Shape::List(element) => self.list(element),
-                _ => Err(Fault::Mismatch),
+                _ => Err(self.unfit(Fault::Mismatch, shape)),
             },
             _ => self.scalar(shape),
         }
@@ -97,16 +120,15 @@ impl<'a> Scanner<'a> {
             return Ok(Value::Object(members));
         }
         loop {
-            if self.peek() != Some(b'"') {
-                return Err(Fault::Broken);
-            }
-            let name = self.string()?;
-            self.expect(b':')?;
-            self.blank();
-            match of(&name) {
+            let name = self.name()?;
+            let unknown = self.file.map(|_| &Shape::Any);
+            match of(&name).or(unknown) {
                 Some(shape) => {
+                    self.path.push(Step::Field(name));
                     let value = self.value(shape)?;
-                    members.insert(name, value);
+                    if let Some(Step::Field(name)) = self.path.pop() {
+                        members.insert(name, value);
+                    }
                 }
                 None if self.lenient && self.depth == 1 => {
                     self.value(&Shape::Any)?;
@@ -119,6 +141,21 @@ impl<'a> Scanner<'a> {
         }
     }
 
+    /// Reads the name of a field and its colon, and stops at the value.
+    pub(super) fn name(&mut self) -> Result<String, Fault> {
+        if self.peek() != Some(b'"') {
+            return Err(self.broken("a field name in double quotes"));
+        }
+        let name = self.substituted_string()?;
+        self.blank();
+        if self.peek() != Some(b':') {
+            return Err(self.broken("`:` after the field name"));
+        }
+        self.at += 1;
+        self.blank();
+        Ok(name)
+    }
+
     fn list(&mut self, element: &Shape) -> Result<Value, Fault> {
         self.enter()?;
         let mut elements = Vec::new();
@@ -126,7 +163,9 @@ impl<'a> Scanner<'a> {
             return Ok(Value::Array(elements));
         }
         loop {
+            self.path.push(Step::Index(elements.len()));
             elements.push(self.value(element)?);
+            self.path.pop();
             if self.ends(b']')? {
                 return Ok(Value::Array(elements));
             }
@@ -135,7 +174,7 @@ impl<'a> Scanner<'a> {
 
     fn scalar(&mut self, shape: &Shape) -> Result<Value, Fault> {
         let value = match self.peek() {
-            Some(b'"') => Value::String(self.string()?),
+            Some(b'"') => Value::String(self.substituted_string()?),
             Some(b'-' | b'0'..=b'9') => {
                 let start = self.at;
                 let number = self.number()?;
@@ -148,9 +187,27 @@ impl<'a> Scanner<'a> {
             Some(b't') => self.word("true", Value::Bool(true))?,
             Some(b'f') => self.word("false", Value::Bool(false))?,
             Some(b'n') => self.word("null", Value::Null)?,
-            _ => return Err(Fault::Broken),
+            _ => return Err(self.broken("a value")),
         };
-        coerce(value, shape)
+        match value {
+            Value::String(text) if self.file.is_some() => self.file_string(text, shape),
+            value => self.coerced(value, shape),
+        }
+    }
+
+    pub(super) fn coerced(&mut self, value: Value, shape: &Shape) -> Result<Value, Fault> {
+        coerce(value, shape).map_err(|fault| self.unfit(fault, shape))
+    }
+
+    fn unfit(&mut self, fault: Fault, shape: &Shape) -> Fault {
+        self.cause = format!("expected {}", expected(shape));
+        fault
+    }
+
+    pub(super) fn broken(&mut self, wanted: &str) -> Fault {
+        let end = if self.at < self.bytes.len() { "" } else { ", but the file ends" };
+        self.cause = format!("expected {wanted}{end}");
+        Fault::Broken
     }
 
     /// The fault of an unknown member. Jackson has read the member's value when it complains: a number or a
@@ -179,43 +236,54 @@ impl<'a> Scanner<'a> {
         {
             self.at += 1;
         }
-        let text = std::str::from_utf8(&self.bytes[start..self.at]).map_err(|_| Fault::Broken)?;
-        serde_json::from_str(text).map_err(|_| Fault::Broken)
+        serde_json::from_slice(&self.bytes[start..self.at]).map_err(|_| self.broken("a JSON number"))
     }
 
     fn word(&mut self, word: &str, value: Value) -> Result<Value, Fault> {
         let end = self.at + word.len();
         if self.bytes.get(self.at..end) != Some(word.as_bytes()) {
-            return Err(Fault::Broken);
+            return Err(self.broken("a value"));
         }
         self.at = end;
         Ok(value)
     }
 
-    /// A text: `serde_json` decodes it, this finds its end.
-    fn string(&mut self) -> Result<String, Fault> {
-        let start = self.at;
-        self.at += 1;
-        loop {
-            match self.bytes.get(self.at) {
-                None => return Err(Fault::Broken),
-                Some(b'\\') => self.at += 2,
-                Some(b'"') => break,
-                Some(_) => self.at += 1,
-            }
+    /// Reads a string. `serde_json` decodes one that has escapes.
+    pub(super) fn string(&mut self) -> Result<String, Fault> {
+        let (bytes, start) = (self.bytes, self.at);
+        let (mut end, mut is_plain) = (start + 1, true);
+        while end < bytes.len() && bytes[end] != b'"' {
+            is_plain &= bytes[end] != b'\\' && bytes[end] >= b' ';
+            end += if bytes[end] == b'\\' { 2 } else { 1 };
         }
-        self.at += 1;
-        serde_json::from_slice(&self.bytes[start..self.at]).map_err(|_| Fault::Broken)
+        if end >= bytes.len() {
+            return Err(self.broken("a closing quote for this string"));
+        }
+        let Ok(inside) = std::str::from_utf8(&bytes[start + 1..end]) else {
+            return Err(self.broken("text in UTF-8; save the file in that encoding"));
+        };
+        let text = if is_plain {
+            inside.to_owned()
+        } else {
+            serde_json::from_slice(&bytes[start..=end])
+                .map_err(|_| self.broken("a closed string with valid escapes and no line break or tab"))?
+        };
+        self.at = end + 1;
+        Ok(text)
     }
 
-    fn enter(&mut self) -> Result<(), Fault> {
+    pub(super) fn enter(&mut self) -> Result<(), Fault> {
         self.depth += 1;
         self.at += 1;
-        if self.depth > MAX_DEPTH { Err(Fault::Broken) } else { Ok(()) }
+        let limit = if self.file.is_some() { MAX_FILE_DEPTH } else { MAX_DEPTH };
+        if self.depth > limit {
+            return Err(self.broken(&format!("at most {limit} levels of nesting")));
+        }
+        Ok(())
     }
 
-    /// Whether an object or list ends right after it began.
-    fn closes(&mut self, close: u8) -> Result<bool, Fault> {
+    /// Whether an object or list ends here.
+    pub(super) fn closes(&mut self, close: u8) -> Result<bool, Fault> {
         self.blank();
         match self.peek() {
             Some(byte) if byte == close => {
@@ -223,24 +291,24 @@ impl<'a> Scanner<'a> {
                 Ok(true)
             }
             Some(_) => Ok(false),
-            None => Err(Fault::Broken),
+            None => Err(self.broken(&format!("`{}`", char::from(close)))),
         }
     }
 
     /// Whether an object or list ends after an element; otherwise stands at the next one.
-    fn ends(&mut self, close: u8) -> Result<bool, Fault> {
+    pub(super) fn ends(&mut self, close: u8) -> Result<bool, Fault> {
         self.blank();
         match self.peek() {
             Some(b',') => {
                 self.at += 1;
                 self.blank();
-                Ok(false)
+                Ok(self.file.is_some() && self.closes(close)?)
             }
             Some(byte) if byte == close => {
                 self.leave();
                 Ok(true)
             }
-            _ => Err(Fault::Broken),
+            _ => Err(self.broken(&format!("`,` or `{}`", char::from(close)))),
         }
     }
 
@@ -249,68 +317,18 @@ impl<'a> Scanner<'a> {
         self.at += 1;
     }
 
-    fn expect(&mut self, byte: u8) -> Result<(), Fault> {
-        self.blank();
-        if self.peek() != Some(byte) {
-            return Err(Fault::Broken);
-        }
-        self.at += 1;
-        Ok(())
+    pub(super) fn peek(&self) -> Option<u8> {
+        if self.at < self.bytes.len() { Some(self.bytes[self.at]) } else { None }
     }
 
-    fn peek(&self) -> Option<u8> {
-        self.bytes.get(self.at).copied()
-    }
-
-    fn blank(&mut self) {
-        while matches!(self.peek(), Some(b' ' | b'\t' | b'\r' | b'\n')) {
-            self.at += 1;
+    /// Skips white space, and comments in a file.
+    pub(super) fn blank(&mut self) {
+        loop {
+            match self.peek() {
+                Some(b' ' | b'\t' | b'\r' | b'\n') => self.at += 1,
+                Some(b'/' | b'#') if self.file.is_some() && self.skip_comment() => {}
+                _ => return,
+            }
         }
     }
-}
-
-/// A scalar as the type that is wanted, the way Jackson coerces it.
-fn coerce(value: Value, shape: &Shape) -> Result<Value, Fault> {
-    match (shape, value) {
-        (_, Value::Null) => Ok(Value::Null),
-        (Shape::Any, value)
-        | (Shape::Text, value @ Value::String(_))
-        | (Shape::Bool, value @ Value::Bool(_))
-        | (Shape::Number, value @ Value::Number(_)) => Ok(value),
-        (Shape::Text, Value::Bool(flag)) => Ok(Value::String(flag.to_string())),
-        (Shape::Bool, Value::Number(number)) => Ok(Value::Bool(number.as_i64().ok_or(Fault::Mismatch)? != 0)),
-        (Shape::Bool, Value::String(text)) => match text.trim() {
-            "true" | "True" | "TRUE" => Ok(Value::Bool(true)),
-            "false" | "False" | "FALSE" => Ok(Value::Bool(false)),
-            "" | "null" => Ok(Value::Null),
-            _ => Err(Fault::Mismatch),
-        },
-        (Shape::Int, Value::Number(number)) => {
-            i32::try_from(whole(&number)?).map(Value::from).map_err(|_| Fault::TooLarge)
-        }
-        (Shape::Long, Value::Number(number)) => whole(&number).map(Value::from),
-        (Shape::Int | Shape::Long | Shape::Number, Value::String(text)) => match (text.trim(), shape) {
-            ("" | "null", _) => Ok(Value::Null),
-            (number, Shape::Int) => number.parse::<i32>().map(Value::from).map_err(|_| Fault::Mismatch),
-            (number, _) => number.parse::<i64>().map(Value::from).map_err(|_| Fault::Mismatch),
-        },
-        (Shape::Word(words), Value::String(text)) if words.contains(&text.as_str()) => {
-            Ok(Value::String(text))
-        }
-        _ => Err(Fault::Mismatch),
-    }
-}
-
-/// A number without its fraction, if it fits.
-fn whole(number: &Number) -> Result<i64, Fault> {
-    if let Some(whole) = number.as_i64() {
-        return Ok(whole);
-    }
-    let fraction = number.as_f64().filter(|n| n.is_finite() && n.abs() < 9.0e15).ok_or(Fault::TooLarge)?;
-    #[expect(
-        clippy::cast_possible_truncation,
-        reason = "the range was checked, the fraction is dropped on purpose"
-    )]
-    let whole = fraction as i64;
-    Ok(whole)
 }

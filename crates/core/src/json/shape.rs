@@ -1,4 +1,4 @@
-//! What a request body may hold: classes and their members, from `shapes.txt`.
+//! The classes of representations and the types of their fields, from `shapes.txt`.
 
 use std::{collections::HashMap, sync::LazyLock};
 
@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 /// The type of a JSON value that an operation takes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Shape {
+pub enum Shape {
     /// Anything.
     Any,
     /// Text; numbers and booleans become text.
@@ -35,7 +35,7 @@ pub(super) enum Shape {
 }
 
 /// The members of a class.
-pub(super) type Members = IndexMap<&'static str, Shape>;
+pub type Members = IndexMap<&'static str, Shape>;
 
 static CLASSES: LazyLock<HashMap<&'static str, Members>> = LazyLock::new(|| {
     let mut classes: HashMap<&str, Members> = HashMap::new();
@@ -52,7 +52,7 @@ static CLASSES: LazyLock<HashMap<&'static str, Members>> = LazyLock::new(|| {
 });
 
 /// Every class with its members.
-pub(super) fn classes() -> impl Iterator<Item = (&'static &'static str, &'static Members)> {
+pub fn classes() -> impl Iterator<Item = (&'static &'static str, &'static Members)> {
     CLASSES.iter()
 }
 

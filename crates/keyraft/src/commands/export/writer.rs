@@ -1,0 +1,204 @@
+//! Writes realms from one database snapshot into files, holding one page of users at a time.
+
+use std::{
+    path::Path,
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+};
+
+use anyhow::{Context as _, ensure};
+use keyraft_core::{
+    export::{self, Options, Pages},
+    image::{RealmImage, Representation},
+    import::Progress,
+};
+use keyraft_model::Realm;
+use keyraft_store::Tx;
+use serde_json::Value;
+
+use super::output::{Output, Staged};
+use crate::cli::Users;
+
+const OBJECT: [char; 2] = ['{', '}'];
+const ARRAY: [char; 2] = ['[', ']'];
+
+/// One attempt at an export.
+pub(super) struct Writer<'a> {
+    pub(super) tx: &'a Tx,
+    pub(super) progress: &'a Progress,
+    pub(super) users: Users,
+}
+
+impl Writer<'_> {
+    /// Writes realms into one file: one realm alone, or an array, as Keycloak does.
+    ///
+    /// `is_spoiled` says that an earlier attempt has written to a destination such as a pipe.
+    pub(super) async fn in_one_file(
+        &self,
+        path: &Path,
+        names: &[String],
+        as_array: bool,
+        is_spoiled: &AtomicBool,
+    ) -> anyhow::Result<Staged> {
+        ensure!(
+            !is_spoiled.load(Relaxed),
+            "the database failed after part of {} was written",
+            path.display()
+        );
+        let mut output = Output::create(path)?;
+        is_spoiled.store(output.is_direct(), Relaxed);
+        if as_array {
+            output.begin(None, ARRAY)?;
+        }
+        for name in names {
+            let (image, realm) = self.read(name).await?;
+            self.realm(&mut output, &image, &realm).await?;
+        }
+        output.finish()
+    }
+
+    /// Writes a realm's file and its users files.
+    pub(super) async fn in_folder(
+        &self,
+        folder: &Path,
+        name: &str,
+        per_file: usize,
+    ) -> anyhow::Result<Vec<Staged>> {
+        // A name is part of a file's name here: it must not lead elsewhere.
+        ensure!(
+            !name.contains(['/', '\\']),
+            "the name of the realm {name:?} cannot be part of a file's name"
+        );
+        let (image, mut realm) = self.read(name).await?;
+        let is_apart = matches!(self.users, Users::SameFile | Users::DifferentFiles);
+        let federated = is_apart.then(|| realm.shift_remove(Realm::FEDERATED_USERS)).flatten();
+        if is_apart {
+            realm.shift_remove("users");
+        }
+        let mut output = Output::create(&folder.join(format!("{name}-realm.json")))?;
+        self.realm(&mut output, &image, &realm).await?;
+        let mut staged = vec![output.finish()?];
+
+        let per_file = if self.users == Users::SameFile { usize::MAX } else { per_file };
+        let series =
+            |kind, field| UsersFiles { folder, realm: name, kind, field, per_file, open: None, done: vec![] };
+        if is_apart {
+            let (mut files, mut pages) = (series("users", "users"), Pages::of(&image));
+            while let page @ [_, ..] = pages.next(self.tx).await?.as_slice() {
+                page.iter().try_for_each(|user| files.add(user))?;
+                self.progress.written(page.len());
+            }
+            staged.extend(files.finish()?);
+        }
+        if let Some(Value::Array(users)) = federated {
+            let mut files = series("federated-users", Realm::FEDERATED_USERS);
+            users.iter().try_for_each(|user| files.add(user))?;
+            staged.extend(files.finish()?);
+        }
+        Ok(staged)
+    }
+
+    async fn read(&self, name: &str) -> anyhow::Result<(RealmImage, Representation)> {
+        let image =
+            export::read_in(self.tx, name).await?.with_context(|| format!("there is no realm {name}"))?;
+        let realm = if self.users == Users::Skip {
+            export::representation(&image, Options { users: false, ..Options::BACKUP })?
+        } else {
+            export::outline(&image)?
+        };
+        Ok((image, realm))
+    }
+
+    /// Writes a realm, and fills in the users and members that its outline leaves open.
+    async fn realm(
+        &self,
+        output: &mut Output,
+        image: &RealmImage,
+        realm: &Representation,
+    ) -> anyhow::Result<()> {
+        let mut pages = Pages::of(image);
+        output.begin(None, OBJECT)?;
+        for (field, value) in realm {
+            match (field.as_str(), value) {
+                _ if self.users == Users::Skip => output.value(Some(field), value)?,
+                ("users", _) => {
+                    pages.restart(None);
+                    self.list(output, "users", &mut pages).await?;
+                }
+                ("organizations", Value::Array(list)) => {
+                    output.begin(Some(field), ARRAY)?;
+                    for (one, organization) in list.iter().zip(&image.parts.organizations) {
+                        output.begin(None, OBJECT)?;
+                        for (field, value) in one.as_object().into_iter().flatten() {
+                            output.value(Some(field), value)?;
+                        }
+                        pages.restart(Some(&organization.id));
+                        self.list(output, "members", &mut pages).await?;
+                        output.end()?;
+                    }
+                    output.end()?;
+                }
+                _ => output.value(Some(field), value)?,
+            }
+        }
+        output.end()
+    }
+
+    /// Writes a field with all pages of a list, unless the list is empty.
+    async fn list(&self, output: &mut Output, field: &str, pages: &mut Pages<'_>) -> anyhow::Result<()> {
+        let mut page = pages.next(self.tx).await?;
+        if page.is_empty() {
+            return Ok(());
+        }
+        output.begin(Some(field), ARRAY)?;
+        while !page.is_empty() {
+            page.iter().try_for_each(|item| output.value(None, item))?;
+            if field == "users" {
+                self.progress.written(page.len());
+            }
+            page = pages.next(self.tx).await?;
+        }
+        output.end()
+    }
+}
+
+/// The numbered files `<realm>-<kind>-N.json`.
+struct UsersFiles<'a> {
+    folder: &'a Path,
+    realm: &'a str,
+    kind: &'a str,
+    field: &'a str,
+    per_file: usize,
+    /// The current file and the number of users in it.
+    open: Option<(Output, usize)>,
+    done: Vec<Staged>,
+}
+
+impl UsersFiles<'_> {
+    fn add(&mut self, user: &Value) -> anyhow::Result<()> {
+        let (mut output, count) = match self.open.take() {
+            Some(open) => open,
+            None => (self.start()?, 0),
+        };
+        output.value(None, user)?;
+        if count + 1 == self.per_file {
+            self.done.push(output.finish()?);
+        } else {
+            self.open = Some((output, count + 1));
+        }
+        Ok(())
+    }
+
+    fn start(&self) -> anyhow::Result<Output> {
+        let name = format!("{}-{}-{}.json", self.realm, self.kind, self.done.len());
+        let mut output = Output::create(&self.folder.join(name))?;
+        output.begin(None, OBJECT)?;
+        output.value(Some("realm"), &self.realm.into())?;
+        output.begin(Some(self.field), ARRAY)?;
+        Ok(output)
+    }
+
+    fn finish(mut self) -> anyhow::Result<Vec<Staged>> {
+        self.done.extend(self.open.map(|(output, _)| output.finish()).transpose()?);
+        Ok(self.done)
+    }
+}
