@@ -40,6 +40,7 @@ pub mod import;
 pub mod initial_access;
 mod java_order;
 pub mod jobs;
+pub mod json;
 mod key_rotation;
 pub mod keys;
 pub mod limits;
@@ -128,6 +129,8 @@ pub struct Parts {
     pub(crate) abuse_counters: abuse_limits::Counters,
     /// The failed passwords that this node has counted against an abuse limit.
     pub(crate) recent_failures: abuse_limits::RecentFailures,
+    /// Whether an imported `**********` is stored as the secret.
+    pub(crate) keeps_masked_secrets: std::sync::atomic::AtomicBool,
 }
 
 impl Core {
@@ -168,6 +171,7 @@ impl Core {
             duty: Duty::default(),
             abuse_counters: abuse_limits::Counters::default(),
             recent_failures: abuse_limits::RecentFailures::default(),
+            keeps_masked_secrets: false.into(),
         }))
     }
 }

@@ -58,7 +58,9 @@ impl Core {
             return Err(Error::Conflict { what: "client", name: stands_for });
         }
         let now = self.sessions.view().await?.now();
-        let created = crate::import::create_realm(&self.store, &self.hasher, given, now).await;
+        let created =
+            crate::import::create_realm_with(&self.store, &self.hasher, given, self.masked_secrets(), now)
+                .await;
         if let Err(Error::Conflict { .. }) = created {
             // Another caller was a moment earlier, or the id is another realm's.
             let is_name = realms::find_by_name(&self.store, &name).await?.is_some();

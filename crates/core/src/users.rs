@@ -304,6 +304,8 @@ impl Core {
         let policy = PasswordPolicy::of(realm.realm.password_policy.as_deref());
         let mut new = Vec::new();
         for given in objects(given, "credentials") {
+            let given = &mut given.clone();
+            crate::import::credentials::renew(given);
             // Keycloak looks at the switch of what is called a password alone.
             let temporary = flag(given, "temporary") == Some(true) && text(given, "type") == Some(PASSWORD);
             let hashed = (text(given, "secretData"), text(given, "credentialData"));

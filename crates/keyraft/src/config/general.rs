@@ -35,10 +35,10 @@ section! {
         /// Default: one per core. Env `KEYRAFT_THREADS`.
         threads: Option<u16> = "THREADS", "";
 
-        /// Comma-separated names of the environment variables that import files may use as `${NAME}`.
+        /// Comma-separated names of the server's own variables that import files may use as `${NAME}`.
         ///
-        /// Other variables are not substituted. The author of an import file can read every variable listed
-        /// here.
+        /// Import files may use any other environment variable. The author of an import file can read every
+        /// variable listed here.
         ///
         /// No default. Env `KEYRAFT_IMPORT_VARIABLES`.
         import_variables: Vec<String> = "IMPORT_VARIABLES", "";
