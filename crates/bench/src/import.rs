@@ -3,6 +3,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "the benchmark may wait for files and processes")]
 
+mod memory;
+
 use std::{
     fs::File,
     io::{BufWriter, Write as _},
@@ -38,6 +40,9 @@ pub(crate) struct Options {
     /// Leaves the embedded one out.
     #[arg(long, requires = "database")]
     without_embedded: bool,
+    /// Measures the peak memory of import and export instead, with one file and with a folder.
+    #[arg(long)]
+    memory: bool,
 }
 
 /// Measures it.
@@ -65,6 +70,12 @@ async fn measure(options: &Options, folder: &Path) -> Result<()> {
         };
         let import = ["import", "--file", file.to_str().context("a folder without a name")?];
         ensure!(keyraft(&["db", "migrate"]).status()?.success(), "the schema was not made");
+
+        if options.memory {
+            say(database.map_or("SQLite", |_| "PostgreSQL"));
+            memory::measure(&keyraft, folder, &file, options.users)?;
+            continue;
+        }
 
         // Killed in the middle, it must leave nothing behind that the next one meets.
         let mut killed = keyraft(&import).spawn()?;
@@ -104,16 +115,15 @@ async fn measure(options: &Options, folder: &Path) -> Result<()> {
 /// Writes the export: people with a hashed password, a role, a group and an attribute each.
 fn write(path: &Path, users: usize) -> Result<()> {
     let mut file = BufWriter::new(File::create(path)?);
-    let groups = json!([{"name": "people"}]);
-    let head = json!({"realm": "crowd", "enabled": true, "groups": groups, "users": []}).to_string();
-    file.write_all(head.trim_end_matches("]}").as_bytes())?;
+    // The users come first, before the group that they name: an import cannot rely on the order of fields.
+    file.write_all(br#"{"users":["#)?;
     for number in 0..users {
         if number > 0 {
             file.write_all(b",")?;
         }
         serde_json::to_writer(&mut file, &person(number))?;
     }
-    file.write_all(b"]}")?;
+    file.write_all(br#"],"realm":"crowd","enabled":true,"groups":[{"name":"people"}]}"#)?;
     Ok(file.flush()?)
 }
 

@@ -42,10 +42,22 @@ fn seconds(stat: &str) -> anyhow::Result<f64> {
 
 /// Resident memory in bytes.
 pub(crate) fn resident_bytes(pid: u32) -> anyhow::Result<f64> {
+    status_bytes(pid, "VmRSS:")
+}
+
+/// The most resident memory that a process has had so far, in bytes.
+pub(crate) fn peak_resident_bytes(pid: u32) -> anyhow::Result<f64> {
+    status_bytes(pid, "VmHWM:")
+}
+
+fn status_bytes(pid: u32, field: &str) -> anyhow::Result<f64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).context("no such process")?;
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).context("no VmRSS")?;
-    let kib: f64 =
-        line.split_whitespace().nth(1).and_then(|text| text.parse().ok()).context("unreadable VmRSS")?;
+    let line = status.lines().find(|line| line.starts_with(field)).context("no memory figure")?;
+    let kib: f64 = line
+        .split_whitespace()
+        .nth(1)
+        .and_then(|text| text.parse().ok())
+        .context("unreadable memory figure")?;
     Ok(kib * 1024.0)
 }
 
