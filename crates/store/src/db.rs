@@ -38,6 +38,8 @@ pub struct Settings {
     pub max_readers: u32,
     /// How long a caller waits for a connection before it hears "unavailable"; default 1.5 s.
     pub acquire_timeout: Duration,
+    /// Further CAs in PEM that may sign the server's certificate, unless the URL names `sslrootcert`.
+    pub root_certificates: Option<String>,
 }
 
 impl Settings {
@@ -48,6 +50,7 @@ impl Settings {
             max_connections: 10,
             max_readers: 4,
             acquire_timeout: Duration::from_millis(1_500),
+            root_certificates: None,
         }
     }
 
@@ -104,8 +107,8 @@ impl Db {
     /// Connects. Migrations are a step of their own: [`migrate::run`](crate::migrate::run).
     ///
     /// # Errors
-    /// [`Error::Refused`] with a sentence for an address that means nothing or a database that does not sort by
-    /// code point; [`Error::Unavailable`] when it cannot be reached.
+    /// [`Error::Refused`] with a sentence for an address that means nothing; [`Error::Unavailable`] when the
+    /// database cannot be reached.
     pub async fn open(settings: &Settings, sealer: Arc<dyn Sealer>) -> Result<Self, Error> {
         let db = Self::open_away(settings, sealer).await?;
         db.learn_flavor().await?;
@@ -368,6 +371,10 @@ fn postgres_pool(settings: &Settings) -> Result<Lender, Error> {
     if !is_said && options.get_socket().is_none() {
         options = options.ssl_mode(PgSslMode::VerifyFull);
     }
+    if let Some(pem) = settings.root_certificates.as_ref().filter(|_| !settings.url.contains("sslrootcert="))
+    {
+        options = options.ssl_root_cert_from_pem(pem.clone().into_bytes());
+    }
     let pool = PgPoolOptions::new()
         .max_connections(settings.max_connections.max(2))
         .min_connections(0)
@@ -384,11 +391,5 @@ async fn flavor_of(pool: &Lender) -> Result<Flavor, Error> {
     let rows = first.rows(crate::migrate::VERSION, Vec::new()).await.map_err(away)?;
     let row = rows.first().ok_or_else(|| Error::Refused("the database tells no version".into()))?;
     let is_cockroach = row.text(crate::migrate::VERSION, 0)?.contains("CockroachDB");
-    if !row.bool(crate::migrate::VERSION, 1)? {
-        return Err(Error::Refused(
-            "the database does not sort by code point; create it with `LC_COLLATE 'C' TEMPLATE template0`"
-                .into(),
-        ));
-    }
     Ok(if is_cockroach { Flavor::Cockroach } else { Flavor::Postgres })
 }

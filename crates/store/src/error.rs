@@ -156,6 +156,18 @@ impl Failure {
 }
 
 impl Error {
+    /// The reason why TLS with the database failed, if it offers none or its certificate was rejected.
+    pub fn tls_failure(&self) -> Option<String> {
+        match self {
+            Self::Unavailable { source: Some(sqlx::Error::Tls(error)), .. } => Some(error.to_string()),
+            // The driver passes on rustls's errors as I/O errors.
+            Self::Unavailable { source: Some(sqlx::Error::Io(error)), .. } => {
+                Some(error.to_string()).filter(|text| text.starts_with("invalid peer certificate"))
+            }
+            _ => None,
+        }
+    }
+
     pub(crate) fn stale(sql: Sql) -> Self {
         Self::Conflict { statement: sql.name, stale: true }
     }

@@ -9,6 +9,7 @@
 
 mod breaker;
 mod bulk;
+mod catalog;
 mod clock;
 mod db;
 mod doc;

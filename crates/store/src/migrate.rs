@@ -5,10 +5,10 @@
 //! others wait; a step whose outcome was lost runs again, which `IF NOT EXISTS` makes harmless. SQLite runs all in
 //! one transaction.
 
-use std::{collections::HashSet, time::Duration};
+use std::{collections::HashSet, sync::LazyLock, time::Duration};
 
 use crate::{
-    Db, Error, Flavor, Source, clock,
+    Db, Error, Flavor, Source, catalog, clock,
     db::Pools,
     estimates, leases,
     source::{self, args},
@@ -17,7 +17,7 @@ use crate::{
 
 statements! {
     PING_STATEMENT = "SELECT 1";
-    VERSION_STATEMENT = "SELECT version(), CAST('B' AS TEXT) < CAST('a' AS TEXT)";
+    VERSION_STATEMENT = "SELECT version()";
     CREATE_STEPS = "CREATE TABLE IF NOT EXISTS migration_step (id TEXT NOT NULL, applied_ms BIGINT NOT NULL, \
                     CONSTRAINT migration_step_pk PRIMARY KEY (id))";
     CREATE_LEASES = "CREATE TABLE IF NOT EXISTS lease (name TEXT NOT NULL, holder TEXT NOT NULL, \
@@ -62,24 +62,50 @@ pub fn steps() -> Vec<Step> {
     FILES.iter().flat_map(|(file, text)| steps_of(file, text)).collect()
 }
 
+/// The statements that create the schema: two that keep track of the migration, and the steps.
+struct Schema {
+    bookkeeping: [Sql; 2],
+    steps: Vec<Step>,
+}
+
+impl Schema {
+    /// The statements as this database needs them; see [`catalog`].
+    async fn of(db: &Db) -> Result<&'static Self, Error> {
+        static PLAIN: LazyLock<Schema> =
+            LazyLock::new(|| Schema { bookkeeping: [CREATE_STEPS, CREATE_LEASES], steps: steps() });
+        static COLLATED: LazyLock<Schema> = LazyLock::new(|| {
+            // Leaked once per process: statements are static.
+            let collated = |text: &str| -> &'static str { catalog::with_collation(text).leak() };
+            Schema {
+                bookkeeping: PLAIN.bookkeeping.map(|sql| Sql::new(sql.name, collated(sql.text))),
+                steps: steps().into_iter().map(|step| Step { text: collated(step.text), ..step }).collect(),
+            }
+        });
+        let is_postgres = db.learn_flavor().await? == Flavor::Postgres;
+        Ok(if is_postgres && catalog::needs_collation(db).await? { &COLLATED } else { &PLAIN })
+    }
+}
+
 /// The steps that [`run`] would run, in order; it changes nothing.
 ///
 /// # Errors
-/// [`Error::Unavailable`].
+/// [`Error::Unavailable`]; [`Error::Refused`] for tables with the wrong collation.
 pub async fn plan(db: &Db) -> Result<Vec<Step>, Error> {
+    let schema = Schema::of(db).await?;
     let applied = match db.rows(APPLIED, args![]).await {
         Ok(rows) => rows.iter().map(|row| row.text(APPLIED, 0)).collect::<Result<HashSet<_>, _>>()?,
         // No table yet: nothing was applied.
         Err(Error::Corrupt { .. }) => HashSet::new(),
         Err(error) => return Err(error),
     };
-    Ok(steps().into_iter().filter(|step| !applied.contains(&step.id)).collect())
+    Ok(schema.steps.iter().filter(|step| !applied.contains(&step.id)).cloned().collect())
 }
 
 /// Runs the steps that are missing and returns how many there were. `holder` names this node.
 ///
 /// # Errors
-/// [`Error::Unavailable`]; [`Error::Corrupt`] when a step does not run.
+/// [`Error::Unavailable`]; [`Error::Corrupt`] when a step does not run; [`Error::Refused`] for a schema with
+/// Keycloak's tables or the wrong collation.
 pub async fn run(db: &Db, holder: &str) -> Result<usize, Error> {
     match db.learn_flavor().await? {
         Flavor::Sqlite => run_at_once(db).await,
@@ -115,7 +141,10 @@ async fn run_at_once(db: &Db) -> Result<usize, Error> {
 async fn run_leased(db: &Db, who: &str) -> Result<usize, Error> {
     // Nodes that start together call themselves alike; a lease that each of them holds keeps nobody out.
     let holder = &format!("{who} {:016x}", rand::random_range(0..u64::MAX));
-    for sql in [CREATE_STEPS, CREATE_LEASES] {
+    if db.flavor() == Flavor::Postgres {
+        catalog::refuse_keycloak_schema(db).await?;
+    }
+    for sql in Schema::of(db).await?.bookkeeping {
         create(db, sql).await?;
     }
     while leases::take(db, LEASE, holder, LEASE_MS).await?.is_none() {

@@ -61,7 +61,7 @@ pub(crate) async fn each() -> Vec<Fresh> {
         None => eprintln!("skipped on PostgreSQL: its programs are not installed"),
     }
     if let Ok(url) = std::env::var("KEYRAFT_TEST_CRDB_URL") {
-        all.push(on_server(&url, "CREATE DATABASE", "").await);
+        all.push(open(create_database(&url, "").await, None).await);
     }
     all
 }
@@ -73,33 +73,50 @@ pub(crate) async fn sqlite() -> Fresh {
     open(url, Some(folder)).await
 }
 
+/// Options of `CREATE DATABASE` for text that sorts by code point.
+pub(crate) const CODE_POINT: &str = "TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C'";
+/// The same for English order, as in the stock `postgres` image. ICU needs no locale on the machine.
+pub(crate) const ENGLISH: &str = "TEMPLATE template0 ENCODING 'UTF8' LOCALE_PROVIDER icu ICU_LOCALE 'en-US'";
+
 /// A fresh database in the PostgreSQL that `KEYRAFT_TEST_PG_URL` names, or in a throwaway one.
+///
+/// It sorts in English order, so that a statement which depends on the default collation fails its test. The
+/// end-to-end suites use the `C` collation.
 pub(crate) async fn postgres() -> Option<Fresh> {
-    const OPTIONS: &str = "TEMPLATE template0 ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C'";
+    Some(open(empty_postgres(ENGLISH).await?, None).await)
+}
+
+/// The URL of a database there that has not been migrated.
+pub(crate) async fn empty_postgres(options: &str) -> Option<String> {
     static SERVER: OnceLock<Option<Server>> = OnceLock::new();
     if let Ok(url) = std::env::var("KEYRAFT_TEST_PG_URL") {
-        return Some(on_server(&url, "CREATE DATABASE", OPTIONS).await);
+        return Some(create_database(&url, options).await);
     }
     let server = SERVER.get_or_init(Server::start).as_ref()?;
     let url = format!("postgres://keyraft@localhost/postgres?host={}", server.folder);
-    Some(on_server(&url, "CREATE DATABASE", OPTIONS).await)
+    Some(create_database(&url, options).await)
 }
 
-/// A database of its own on a server whose address ends in a database and options.
-async fn on_server(url: &str, create: &str, options: &str) -> Fresh {
+/// Creates a database on a server whose URL ends in a database and parameters, and returns its URL.
+async fn create_database(url: &str, options: &str) -> String {
     let name = format!("keyraft_{}_{}", std::process::id(), number());
     let mut connection = PgConnection::connect(url).await.expect("the server answers");
-    let create = sqlx::AssertSqlSafe(format!("{create} {name} {options}"));
+    let create = sqlx::AssertSqlSafe(format!("CREATE DATABASE {name} {options}"));
     sqlx::query(create).execute(&mut connection).await.expect("the database is made");
-    let (server, options) = url.split_once('?').unwrap_or((url, ""));
+    let (server, parameters) = url.split_once('?').unwrap_or((url, ""));
     let (server, _) = server.rsplit_once('/').expect("the address names a database");
-    open(format!("{server}/{name}?{options}"), None).await
+    format!("{server}/{name}?{parameters}")
+}
+
+/// Connects without migrating.
+pub(crate) async fn connect(url: &str) -> Db {
+    let mut settings = Settings::new(url);
+    settings.acquire_timeout = Duration::from_secs(20);
+    Db::open(&settings, Arc::new(Marker)).await.expect("the database opens")
 }
 
 async fn open(url: String, folder: Option<PathBuf>) -> Fresh {
-    let mut settings = Settings::new(url.clone());
-    settings.acquire_timeout = Duration::from_secs(20);
-    let db = Db::open(&settings, Arc::new(Marker)).await.expect("the database opens");
+    let db = connect(&url).await;
     migrate::run(&db, "test").await.expect("the migrations run");
     Fresh { db, url, folder }
 }
