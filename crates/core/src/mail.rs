@@ -4,6 +4,7 @@
 //! [`DEADLINE`], and only so many are on their way. The server's password is never logged, nor is what a
 //! message says: its links sign people in.
 
+mod connect;
 mod permits;
 mod smtp;
 
@@ -18,8 +19,11 @@ use lettre::{
 };
 pub use smtp::Smtp;
 
-use self::permits::Permits;
-use crate::{Core, RealmView, outbound::Guard};
+use self::{connect::Connector, permits::Permits};
+use crate::{
+    Core, RealmView,
+    outbound::{Egress, Guard},
+};
 
 /// How long the whole conversation about one message may take.
 pub const DEADLINE: Duration = Duration::from_secs(20);
@@ -94,14 +98,14 @@ type Cause = Box<dyn std::error::Error + Send + Sync>;
 /// Sends messages, a bounded number at a time.
 #[derive(Clone, Debug)]
 pub struct Mailer {
-    guard: Guard,
+    connector: Connector,
     permits: Arc<Permits>,
 }
 
 impl Mailer {
     /// A mailer that connects only to the addresses that `guard` allows.
-    pub fn new(guard: Guard) -> Self {
-        Self { guard, permits: Arc::default() }
+    pub fn new(guard: Guard, egress: Egress) -> Self {
+        Self { connector: Connector { guard, egress }, permits: Arc::default() }
     }
 
     /// Sends a realm's message through a server.
@@ -117,7 +121,8 @@ impl Mailer {
         Box::pin(async move {
             let (envelope, formatted) = compose(smtp, message)?;
             let _permit = self.permits.take(realm).ok_or(MailError::Busy)?;
-            let sent = tokio::time::timeout(DEADLINE, smtp.deliver(&self.guard, &envelope, &formatted)).await;
+            let sent =
+                tokio::time::timeout(DEADLINE, smtp.deliver(&self.connector, &envelope, &formatted)).await;
             let error = match sent {
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(error)) => Some(error),

@@ -3,24 +3,31 @@
 //! Every caller states who chose the URL ([`UrlSource`]), and the guard decides which IP addresses that source may
 //! reach. A host name is resolved once, and only the addresses that passed are connected to, which prevents DNS
 //! rebinding. A request follows no redirect and stops after 5 s or 256 KiB. Errors contain neither the URL, nor the
-//! resolved address, nor the response body.
+//! resolved address, nor the response body. A host that has a proxy is checked too, but the proxy resolves it again.
 
 mod address;
 mod guard;
+mod proxy;
 mod source;
+pub(crate) mod tunnel;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use reqwest::{
-    Client, Method, RequestBuilder,
+    Certificate, Client, Method, RequestBuilder,
     dns::{Addrs, Name, Resolve, Resolving},
     redirect::Policy,
 };
 use serde::{Serialize, de::DeserializeOwned};
+use tokio_rustls::rustls::pki_types::CertificateDer;
 use url::{Host, Url};
 
-use self::guard::Reach;
-pub use self::{guard::Guard, source::UrlSource};
+pub use self::{
+    guard::Guard,
+    proxy::{Proxies, ProxyError},
+    source::UrlSource,
+};
+use self::{guard::Reach, proxy::Proxy};
 
 /// The maximum size of a response body.
 pub const MAX_ANSWER: usize = 256 * 1024;
@@ -72,6 +79,30 @@ pub struct RecaptchaUrls {
     pub enterprise: Option<String>,
 }
 
+/// The operator's proxies and private CAs, for HTTP and for mail.
+#[derive(Clone, Debug, Default)]
+pub struct Egress {
+    /// The proxy for each host.
+    pub proxies: Proxies,
+    /// The use of those proxies for SMTP.
+    pub mail_proxy: MailProxy,
+    /// CAs that are trusted in addition to the system's.
+    pub roots: Vec<CertificateDer<'static>>,
+}
+
+/// The use of HTTP proxies for SMTP connections.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum MailProxy {
+    /// Through the proxy, or directly if it opens no tunnel. Keycloak always connects directly, so the proxy of a
+    /// working installation may not allow SMTP.
+    #[default]
+    Prefer,
+    /// Only through the proxy, for hosts that have one.
+    Require,
+    /// Always directly.
+    Never,
+}
+
 /// The HTTP client for all outbound requests.
 #[derive(Clone, Debug)]
 pub struct Outbound {
@@ -81,6 +112,8 @@ pub struct Outbound {
     public: Client,
     private: Client,
     local: Client,
+    egress: Egress,
+    proxied: HashMap<Proxy, Client>,
 }
 
 /// Resolves host names to the addresses that the guard allows.
@@ -96,7 +129,8 @@ impl Outbound {
     /// # Errors
     /// When TLS cannot be initialised.
     pub fn new(loopback: bool) -> Result<Self, reqwest::Error> {
-        Self::with(Guard::new(move |ip| loopback && ip.is_loopback()), RecaptchaUrls::default())
+        let guard = Guard::new(move |ip| loopback && ip.is_loopback());
+        Self::with(guard, RecaptchaUrls::default(), Egress::default())
     }
 
     /// A client with the operator's settings.
@@ -104,19 +138,36 @@ impl Outbound {
     /// # Errors
     /// When TLS cannot be initialised.
     #[expect(clippy::disallowed_methods, reason = "this is the guard that all others must use")]
-    pub fn with(guard: Guard, recaptcha: RecaptchaUrls) -> Result<Self, reqwest::Error> {
-        let client = |reach| {
+    pub fn with(guard: Guard, recaptcha: RecaptchaUrls, egress: Egress) -> Result<Self, reqwest::Error> {
+        let roots =
+            egress.roots.iter().map(|root| Certificate::from_der(root)).collect::<Result<Vec<_>, _>>()?;
+        let builder = || {
             Client::builder()
                 .redirect(Policy::none())
                 .timeout(DEADLINE)
                 .no_proxy()
                 .user_agent("keyraft")
-                .dns_resolver(Arc::new(Resolver { guard: guard.clone(), reach }))
-                .build()
+                .tls_certs_merge(roots.clone())
         };
+        let client =
+            |reach| builder().dns_resolver(Arc::new(Resolver { guard: guard.clone(), reach })).build();
         let (public, private, local) =
             (client(Reach::Public)?, client(Reach::Private)?, client(Reach::Local)?);
-        Ok(Self { guard, recaptcha, public, private, local })
+        let mut proxied = HashMap::new();
+        for proxy in egress.proxies.all() {
+            if !proxied.contains_key(proxy) {
+                proxied.insert(
+                    proxy.clone(),
+                    builder().proxy(reqwest::Proxy::all(proxy.url().clone())?).build()?,
+                );
+            }
+        }
+        Ok(Self { guard, recaptcha, public, private, local, egress, proxied })
+    }
+
+    /// The proxies and CAs, for connections that are not HTTP.
+    pub fn egress(&self) -> &Egress {
+        &self.egress
     }
 
     /// The guard, for connections that are not HTTP.
@@ -134,7 +185,7 @@ impl Outbound {
     /// # Errors
     /// [`OutboundError`]; any status but 2xx is one.
     pub async fn get(&self, url: &str, source: UrlSource) -> Result<Vec<u8>, OutboundError> {
-        send(self.request(Method::GET, url, source)?).await
+        send(self.request(Method::GET, url, source).await?).await
     }
 
     /// Posts a form and discards the response body.
@@ -147,7 +198,7 @@ impl Outbound {
         source: UrlSource,
         form: &[(&str, &str)],
     ) -> Result<(), OutboundError> {
-        send(self.request(Method::POST, url, source)?.form(form)).await.map(drop)
+        send(self.request(Method::POST, url, source).await?.form(form)).await.map(drop)
     }
 
     /// Posts plain text and discards the response body.
@@ -155,7 +206,7 @@ impl Outbound {
     /// # Errors
     /// As [`Outbound::get`].
     pub async fn post_text(&self, url: &str, source: UrlSource, text: String) -> Result<(), OutboundError> {
-        let request = self.request(Method::POST, url, source)?;
+        let request = self.request(Method::POST, url, source).await?;
         send(request.header("content-type", "text/plain").body(text)).await.map(drop)
     }
 
@@ -169,7 +220,7 @@ impl Outbound {
         source: UrlSource,
         form: &[(&str, &str)],
     ) -> Result<T, OutboundError> {
-        parse(&send(self.request(Method::POST, url, source)?.form(form)).await?)
+        parse(&send(self.request(Method::POST, url, source).await?.form(form)).await?)
     }
 
     /// Posts JSON and parses the JSON response.
@@ -182,17 +233,28 @@ impl Outbound {
         source: UrlSource,
         body: &(impl Serialize + Sync),
     ) -> Result<T, OutboundError> {
-        parse(&send(self.request(Method::POST, url, source)?.json(body)).await?)
+        parse(&send(self.request(Method::POST, url, source).await?.json(body)).await?)
     }
 
-    fn request(&self, method: Method, url: &str, source: UrlSource) -> Result<RequestBuilder, OutboundError> {
+    async fn request(
+        &self,
+        method: Method,
+        url: &str,
+        source: UrlSource,
+    ) -> Result<RequestBuilder, OutboundError> {
         let reach = self.guard.reach(source);
-        let client = match reach {
-            Reach::Public => &self.public,
-            Reach::Private => &self.private,
-            Reach::Local => &self.local,
+        let url = check_url(&self.guard, url, reach)?;
+        let host = url.host_str().unwrap_or_default();
+        let client = match (self.egress.proxies.of(host), reach) {
+            (Some(proxy), _) => {
+                self.guard.check_for_proxy(host, source).await?;
+                &self.proxied[proxy]
+            }
+            (None, Reach::Public) => &self.public,
+            (None, Reach::Private) => &self.private,
+            (None, Reach::Local) => &self.local,
         };
-        Ok(client.request(method, check_url(&self.guard, url, reach)?))
+        Ok(client.request(method, url))
     }
 }
 

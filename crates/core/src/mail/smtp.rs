@@ -1,6 +1,6 @@
 //! A realm's `smtpServer`: the members of Keycloak's representation, read and checked.
 
-use std::{fmt, str::FromStr as _, time::Duration};
+use std::{fmt, str::FromStr as _};
 
 use keyraft_crypto::Secret;
 use keyraft_model::Attributes;
@@ -10,16 +10,11 @@ use lettre::{
     message::Mailbox,
     transport::smtp::{
         authentication::{Credentials, DEFAULT_MECHANISMS},
-        client::{AsyncSmtpConnection, TlsParameters},
         extension::ClientId,
     },
 };
 
-use super::{Cause, MailError, header};
-use crate::outbound::{Guard, UrlSource};
-
-/// How long one step of the conversation may take; Keycloak's.
-const STEP: Duration = Duration::from_secs(10);
+use super::{Cause, Connector, MailError, header};
 
 /// An SMTP server and who writes through it.
 #[derive(Clone)]
@@ -99,22 +94,16 @@ impl Smtp {
         Ok(Self { host, port, from, reply_to, envelope_from, security, login, allows_utf8 })
     }
 
-    /// Sends one message. It connects to the addresses that the guard checked, and verifies the certificate against
-    /// the configured host name.
+    /// Sends one message. The server's certificate is verified against the configured host name.
     pub(super) async fn deliver(
         &self,
-        guard: &Guard,
+        connector: &Connector,
         envelope: &Envelope,
         message: &[u8],
     ) -> Result<(), Cause> {
-        let addresses = guard.resolve(&self.host, self.port, UrlSource::SmtpServer).await?;
-        let (tls, hello) = (|| TlsParameters::new(self.host.clone()), ClientId::default());
-        let implicit_tls = (self.security == Security::Tls).then(tls).transpose()?;
-        let mut connection =
-            AsyncSmtpConnection::connect_tokio1(addresses.as_slice(), Some(STEP), &hello, implicit_tls, None)
-                .await?;
+        let mut connection = connector.connect(&self.host, self.port, self.security == Security::Tls).await?;
         if self.security == Security::StartTls {
-            connection.starttls(tls()?, &hello).await?;
+            connection.starttls(connector.tls(&self.host)?, &ClientId::default()).await?;
         }
         if let Some((user, password)) = &self.login {
             let credentials = Credentials::new(user.clone(), password.expose().to_owned());

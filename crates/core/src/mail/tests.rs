@@ -98,7 +98,9 @@ fn a_domain_goes_out_in_ascii_and_a_foreign_local_part_only_where_it_may() {
 async fn a_server_that_is_not_there_is_a_failure_and_not_a_wait() {
     let smtp = Smtp::of(&settings(&[("port", "1")])).expect("settings");
 
-    let sent = Mailer::new(Guard::new(|_| false)).send(&"shop".into(), &smtp, &message("hello")).await;
+    let sent = Mailer::new(Guard::new(|_| false), Egress::default())
+        .send(&"shop".into(), &smtp, &message("hello"))
+        .await;
 
     assert!(matches!(sent, Err(MailError::Transport(_))), "{sent:?}");
 }

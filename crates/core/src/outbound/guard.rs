@@ -10,12 +10,19 @@ use std::{
     fmt,
     net::{IpAddr, SocketAddr},
     sync::Arc,
+    time::Duration,
 };
+
+use url::Host;
 
 use super::{
     OutboundError, UrlSource,
     address::{Class, classify, destinations},
+    tunnel::parse_host,
 };
+
+/// How long the lookup of a proxied host may take. Behind a proxy, DNS often does not answer for public names.
+const PROXIED_LOOKUP: Duration = Duration::from_secs(2);
 
 /// The addresses that a source may connect to without the operator listing them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +40,7 @@ pub(super) enum Reach {
 pub struct Guard {
     is_listed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     is_development: bool,
+    proxy_filters: bool,
 }
 
 impl fmt::Debug for Guard {
@@ -44,13 +52,47 @@ impl fmt::Debug for Guard {
 impl Guard {
     /// A guard that allows every source the private and loopback addresses for which `is_listed` is true.
     pub fn new(is_listed: impl Fn(IpAddr) -> bool + Send + Sync + 'static) -> Self {
-        Self { is_listed: Arc::new(is_listed), is_development: false }
+        Self { is_listed: Arc::new(is_listed), is_development: false, proxy_filters: false }
     }
 
     /// In development, an administrator's URL may also lead to loopback.
     #[must_use]
     pub fn in_development(self, is_development: bool) -> Self {
         Self { is_development, ..self }
+    }
+
+    /// If the proxy itself refuses internal destinations, every source may use it for names that do not resolve here.
+    #[must_use]
+    pub fn with_filtering_proxy(self, proxy_filters: bool) -> Self {
+        Self { proxy_filters, ..self }
+    }
+
+    /// Checks a host that a proxy will connect to.
+    pub(crate) async fn check_for_proxy(&self, host: &str, source: UrlSource) -> Result<(), OutboundError> {
+        let addresses = match parse_host(host).ok_or(OutboundError::Refused)? {
+            Host::Ipv4(ip) => vec![SocketAddr::from((ip, 0))],
+            Host::Ipv6(ip) => vec![SocketAddr::from((ip, 0))],
+            Host::Domain(name) => {
+                match tokio::time::timeout(PROXIED_LOOKUP, tokio::net::lookup_host((name, 0))).await {
+                    Ok(Ok(found)) => found.collect(),
+                    Ok(Err(_)) | Err(_) => Vec::new(),
+                }
+            }
+        };
+        self.check_all(host, &addresses, self.reach(source))
+    }
+
+    /// Requires every address to be allowed, because the proxy may choose any of them.
+    fn check_all(&self, host: &str, addresses: &[SocketAddr], reach: Reach) -> Result<(), OutboundError> {
+        // Prevents SSRF through a name that only the proxy resolves, possibly to an internal address.
+        if addresses.is_empty() && reach == Reach::Public && !self.proxy_filters {
+            tracing::warn!(
+                host,
+                "outbound connection refused: the name does not resolve; see outbound.proxy_filters"
+            );
+            return Err(OutboundError::Refused);
+        }
+        addresses.iter().try_for_each(|address| self.filter(host, &[*address], reach).map(drop))
     }
 
     /// Resolves a host to the addresses that `source` may reach. The caller must connect to these, not to the name.
@@ -191,6 +233,29 @@ mod tests {
         let allowed = Guard::new(|_| false).filter("app.test", &addresses, Reach::Public).unwrap();
 
         assert_eq!(allowed, [addresses[1]]);
+    }
+
+    #[test]
+    fn outbound_guard_lets_a_proxy_connect_only_if_every_address_is_allowed() {
+        let [public, private, link_local] =
+            ["8.8.8.8:0", "10.0.0.1:0", "169.254.0.1:0"].map(|text| text.parse::<SocketAddr>().unwrap());
+        let table: [(&[SocketAddr], Reach, bool, bool); 7] = [
+            (&[public], Reach::Public, false, true),
+            (&[public, private], Reach::Public, true, false),
+            (&[public, private], Reach::Private, false, true),
+            (&[public, link_local], Reach::Local, true, false),
+            (&[], Reach::Private, false, true),
+            (&[], Reach::Public, false, false),
+            (&[], Reach::Public, true, true),
+        ];
+        for (addresses, reach, proxy_filters, is_allowed) in table {
+            let guard = Guard::new(|_| false).with_filtering_proxy(proxy_filters);
+            assert_eq!(
+                guard.check_all("app.test", addresses, reach).is_ok(),
+                is_allowed,
+                "{addresses:?} {reach:?}"
+            );
+        }
     }
 
     #[test]
