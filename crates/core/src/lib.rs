@@ -162,7 +162,7 @@ impl Core {
             hasher,
             keys,
             events,
-            mail: Mailer::new(outbound.guard().clone()),
+            mail: Mailer::new(outbound.guard().clone(), outbound.egress().clone()),
             outbound,
             caches,
             copies,
