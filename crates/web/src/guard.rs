@@ -24,6 +24,32 @@ pub fn refuse(uri: &Uri) -> Option<Response> {
     Some((StatusCode::BAD_REQUEST, [(header::CONTENT_TYPE, kind)], body).into_response())
 }
 
+/// The address without empty segments, dot segments (RFC 3986 section 5.2.4) and matrix parameters, or `None` if it
+/// has none. For operators who accept such paths.
+pub fn normalize(uri: &Uri) -> Option<Uri> {
+    let path = uri.path();
+    if !path.contains("//") && !path.contains(';') && !path.split('/').any(is_dots) {
+        return None;
+    }
+    let mut segments = Vec::new();
+    for segment in path.split('/') {
+        let name = segment.split(';').next().unwrap_or(segment);
+        match (is_dots(name), percent_decode_str(name).count()) {
+            (false, 0) => {}
+            (false, _) => segments.push(name),
+            // `..;` is a name to some proxies and a step up to others: it stays, and is refused.
+            (true, _) if name != segment => return None,
+            (true, 1) => {}
+            (true, _) => drop(segments.pop()),
+        }
+    }
+    let end = if path.ends_with('/') && !segments.is_empty() { "/" } else { "" };
+    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let mut parts = uri.clone().into_parts();
+    parts.path_and_query = Some(format!("/{}{end}{query}", segments.join("/")).parse().ok()?);
+    Uri::from_parts(parts).ok()
+}
+
 const NOT_NORMAL: &str =
     r#"{"error":"missingNormalization","error_description":"Request path not normalized"}"#;
 const INVALID: &str =
@@ -85,6 +111,22 @@ mod tests {
         }
         for query in ["a=%09%0a%0d", "a%00=b", "a=%7F", "a=%25%30%30", "a=%", "a"] {
             assert_eq!(error(&format!("/realms/x?{query}")).await, None, "{query}");
+        }
+    }
+
+    #[test]
+    fn normalizing_removes_empty_segments_dots_and_parameters() {
+        for (path, normal) in [
+            ("//realms//x//?a=//b", Some("/realms/x/?a=//b")),
+            ("/a/../realms/./x", Some("/realms/x")),
+            ("/a/%2e%2E/realms", Some("/realms")),
+            ("/../..", Some("/")),
+            ("/realms;a=b/x;c", Some("/realms/x")),
+            ("/a/..;/admin", None),
+            ("/realms/a..b", None),
+        ] {
+            let normalized = normalize(&path.parse().unwrap()).map(|uri| uri.to_string());
+            assert_eq!(normalized.as_deref(), normal, "{path}");
         }
     }
 

@@ -1,7 +1,7 @@
 //! What the world calls this server, and who is asking.
 //!
 //! In production the names come from configuration and a request cannot choose the issuer: only when
-//! `follow_host` is set (start-dev) is `Host` believed. `X-Forwarded-*` and `Forwarded` count when the
+//! `follow_host` is set (`start-dev`, or `hostname.strict` off) is `Host` believed. `X-Forwarded-*` and `Forwarded` count when the
 //! peer is a trusted proxy, and of a list only the entry that the nearest proxy wrote: the ones before it
 //! may be the caller's own invention. A `Host` that is not a plain host and port is refused.
 
@@ -24,7 +24,7 @@ pub struct Hostname {
     pub host: Option<String>,
     /// The base URL of the admin console, where it differs.
     pub admin: Option<Url>,
-    /// Whether the names follow the request's `Host` when `frontend` is absent: for development only.
+    /// Whether the names follow the request's `Host` when `frontend` is absent.
     pub follow_host: bool,
     /// Whether endpoints that servers call are named by the request's `Host` in discovery.
     pub backchannel_dynamic: bool,
@@ -42,7 +42,7 @@ pub enum ProxyHeaders {
     /// None: what the connection says is what holds.
     #[default]
     Off,
-    /// `X-Forwarded-For`, `-Proto`, `-Host`, `-Port`.
+    /// `X-Forwarded-For`, `-Proto`, `-Host`, `-Port`, `-Prefix`, `-Ssl`.
     XForwarded,
     /// `Forwarded` (RFC 7239).
     Forwarded,
@@ -79,12 +79,17 @@ impl Hostname {
         let told = self.told(headers, peer.ip());
         let scheme = told.scheme.unwrap_or(if tls { "https" } else { "http" });
         let host = told.host.or_else(|| host_of(uri, headers)).filter(|host| is_host(host));
+        let host = host.map(|host| match told.port {
+            Some(port) => format!("{}:{port}", without_port(&host)),
+            None => host,
+        });
         let host = match (&self.host, host) {
             (Some(name), Some(asked)) => Some(on_port_of(name, &asked)),
             (_, asked) => asked,
         };
         let path = self.relative_path.trim_end_matches('/');
-        let seen = host.map(|host| [scheme, "://", without_default_port(&host, scheme), path].concat());
+        let seen = host
+            .map(|host| [scheme, "://", without_default_port(&host, scheme), &told.prefix, path].concat());
         let backchannel = match (self.backchannel_dynamic, &seen) {
             (true, Some(seen)) => Some(seen.clone()),
             (true, None) => return Err(OriginError::BadHost),
@@ -96,7 +101,7 @@ impl Hostname {
             None => return Err(OriginError::NoName),
         };
         let admin = self.admin.as_ref().map(|url| based(url, path));
-        let root = path.to_owned();
+        let root = path_of(&base).to_owned();
         let (at, user_agent) = (time::now(), headers.get(header::USER_AGENT).cloned());
         Ok(RequestOrigin::from(Names {
             client_ip: told.client,
@@ -112,7 +117,7 @@ impl Hostname {
 
     fn told(&self, headers: &HeaderMap, peer: IpAddr) -> Told {
         let trusted = |ip: IpAddr| self.trusted.iter().any(|range| range.contains(ip));
-        let nothing = Told { client: peer, scheme: None, host: None };
+        let nothing = Told { client: peer, scheme: None, host: None, port: None, prefix: String::new() };
         if !trusted(peer) {
             return nothing;
         }
@@ -128,18 +133,37 @@ struct Told {
     client: IpAddr,
     scheme: Option<&'static str>,
     host: Option<String>,
+    port: Option<u16>,
+    /// The path that the proxy removed: empty, or with a leading slash and without a final one.
+    prefix: String,
 }
 
 fn x_forwarded(headers: &HeaderMap, peer: IpAddr, trusted: impl Fn(IpAddr) -> bool) -> Told {
     let chain = list(headers, "x-forwarded-for");
     let host = list(headers, "x-forwarded-host").pop();
-    let port = list(headers, "x-forwarded-port").pop().filter(|port| port.parse::<u16>().is_ok());
-    let host = match (host, port) {
-        (Some(host), Some(port)) if !has_port(&host) => Some(format!("{host}:{port}")),
-        (host, _) => host,
-    };
+    let port = list(headers, "x-forwarded-port").pop().and_then(|port| port.parse().ok());
+    let port = port.filter(|port| *port != 0 && !host.as_deref().is_some_and(has_port));
+    let is_ssl =
+        || list(headers, "x-forwarded-ssl").pop().is_some_and(|text| text.eq_ignore_ascii_case("on"));
     let scheme = list(headers, "x-forwarded-proto").pop().and_then(|text| scheme(&text));
-    Told { client: client(chain.iter().map(String::as_str), peer, trusted), scheme, host }
+    Told {
+        client: client(chain.iter().map(String::as_str), peer, trusted),
+        scheme: scheme.or_else(|| is_ssl().then_some("https")),
+        host,
+        port,
+        prefix: list(headers, "x-forwarded-prefix").pop().and_then(|text| prefix(&text)).unwrap_or_default(),
+    }
+}
+
+/// A path prefix of at most 256 unreserved characters and slashes.
+///
+/// Prevents open redirects and injection: the prefix starts relative links, where `//host` names another site, and it
+/// is the path of cookies.
+fn prefix(text: &str) -> Option<String> {
+    let path = text.strip_prefix('/').unwrap_or(text).trim_end_matches('/');
+    let is_unreserved = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+    let is_plain = |segment: &str| !matches!(segment, "" | "." | "..") && segment.bytes().all(is_unreserved);
+    (text.len() <= 256 && path.split('/').all(is_plain)).then(|| format!("/{path}"))
 }
 
 fn forwarded(headers: &HeaderMap, peer: IpAddr, trusted: impl Fn(IpAddr) -> bool) -> Told {
@@ -150,6 +174,8 @@ fn forwarded(headers: &HeaderMap, peer: IpAddr, trusted: impl Fn(IpAddr) -> bool
         client: client(chain.into_iter(), peer, trusted),
         scheme: parameter(nearest, "proto").and_then(scheme),
         host: parameter(nearest, "host").map(str::to_owned),
+        port: None,
+        prefix: String::new(),
     }
 }
 
@@ -230,11 +256,18 @@ fn has_port(host: &str) -> bool {
     host.rsplit_once(':').is_some_and(|(name, _)| !name.contains(':') || name.ends_with(']'))
 }
 
+fn without_port(host: &str) -> &str {
+    host.rsplit_once(':').filter(|_| has_port(host)).map_or(host, |(name, _)| name)
+}
+
 fn on_port_of(name: &str, asked: &str) -> String {
-    match asked.rsplit_once(':').filter(|_| has_port(asked)) {
-        Some((_, port)) => format!("{name}:{port}"),
-        None => name.to_owned(),
-    }
+    [name, &asked[without_port(asked).len()..]].concat()
+}
+
+/// The path of a base URL, as browsers see it.
+fn path_of(base: &str) -> &str {
+    let authority_and_path = base.split_once("://").map_or(base, |(_, rest)| rest);
+    authority_and_path.find('/').map_or("", |at| &authority_and_path[at..])
 }
 
 fn without_default_port<'a>(host: &'a str, scheme: &str) -> &'a str {

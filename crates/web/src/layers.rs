@@ -32,7 +32,7 @@ use tracing::Instrument as _;
 use crate::failure::{HERE, Here};
 use crate::headers::{BodyKind, BrowserHeaders};
 use crate::hostname::Hostname;
-use crate::{RequestId, failure, guard};
+use crate::{RequestId, RequestOrigin, failure, guard};
 
 /// Where the layers find a realm's security headers, and learn whether what this node knows is current.
 pub trait RealmSource: Clone + Send + Sync + 'static {
@@ -140,10 +140,14 @@ impl<R: RealmSource> Around<R> {
         let id = RequestId::random();
         // Of the highest level, or a log of warnings alone would lose the ids that people are shown.
         let span = tracing::error_span!("request", %id);
-        let here = Here { root: Arc::clone(&kit.root), id };
+        let mut here = Here { root: Arc::clone(&kit.root), id };
         let (asked, wishes) = (BodyKind::of(request.headers()), wishes(request.headers()));
         let realm = realm_in(request.uri().path(), &kit.hostname.relative_path);
         let admitted = HERE.sync_scope(here.clone(), || kit.admit(request, id, is_known));
+        let origin = admitted.as_ref().ok().and_then(|request| request.extensions().get::<RequestOrigin>());
+        if let Some(origin) = origin.filter(|origin| origin.root != *here.root) {
+            here.root = Arc::from(origin.root.as_str());
+        }
         let below = admitted.map(|request| self.below.call(request));
         let answered = HERE.scope(here, async move {
             let mut response = match below {
@@ -265,7 +269,7 @@ mod tests {
     use tower::ServiceExt as _;
 
     use super::*;
-    use crate::{ClientIp, RequestOrigin};
+    use crate::ClientIp;
 
     #[derive(Clone)]
     struct Shop {

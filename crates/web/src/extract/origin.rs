@@ -46,7 +46,7 @@ pub struct Names {
     pub backchannel: Option<String>,
     /// Where the admin console and the admin API are named, if not at `base`.
     pub admin: Option<String>,
-    /// The path before `/realms` and `/resources`: usually empty.
+    /// The path of `base`, which links put before `/realms` and `/resources`: usually empty.
     pub root: String,
     /// When the request came by this node's clock: for pages. Sessions live by the log's clock.
     pub at: UnixMs,

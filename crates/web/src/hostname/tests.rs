@@ -140,3 +140,40 @@ fn a_range_knows_its_members() {
     assert!(holds("0.0.0.0/0", "9.9.9.9") && holds("::/0", "9.9.9.9") && holds("127.0.0.1", "127.0.0.1"));
     assert!("10.0.0.0/33".parse::<IpRange>().is_err() && "x".parse::<IpRange>().is_err());
 }
+
+#[test]
+fn forwarded_prefix_and_port_shape_the_base_url() {
+    let settings =
+        Hostname { proxy_headers: ProxyHeaders::XForwarded, relative_path: "/auth".into(), ..dev() };
+    for (line, base) in [
+        (("x-forwarded-prefix", "/p"), "http://id.test:8080/p/auth"),
+        (("x-forwarded-prefix", "p/q/"), "http://id.test:8080/p/q/auth"),
+        (("x-forwarded-prefix", "/"), "http://id.test:8080/auth"),
+        (("x-forwarded-prefix", "//evil.test"), "http://id.test:8080/auth"),
+        (("x-forwarded-prefix", "/\\evil.test"), "http://id.test:8080/auth"),
+        (("x-forwarded-prefix", "/a/../b"), "http://id.test:8080/auth"),
+        (("x-forwarded-prefix", "/a; Domain=test"), "http://id.test:8080/auth"),
+        (("x-forwarded-port", "8443"), "http://id.test:8443/auth"),
+        (("x-forwarded-port", "80"), "http://id.test/auth"),
+        (("x-forwarded-port", "65536"), "http://id.test:8080/auth"),
+        (("x-forwarded-ssl", "on"), "https://id.test:8080/auth"),
+    ] {
+        let lines = [("host", "id.test:8080"), line];
+        assert_eq!(ask(&settings, PROXY, &lines).unwrap().base, base, "{line:?}");
+        assert_eq!(
+            ask(&settings, "192.0.2.7:1", &lines).unwrap().base,
+            "http://id.test:8080/auth",
+            "{line:?}"
+        );
+    }
+}
+
+#[test]
+fn links_start_with_the_path_that_browsers_see() {
+    let following = Hostname { proxy_headers: ProxyHeaders::XForwarded, ..dev() };
+    let fixed = Hostname { frontend: Some("https://id.test/sso".parse().unwrap()), ..following.clone() };
+    let lines = [("host", "inner"), ("x-forwarded-prefix", "/p")];
+
+    assert_eq!(ask(&following, PROXY, &lines).unwrap().root, "/p");
+    assert_eq!(ask(&fixed, PROXY, &lines).unwrap().root, "/sso");
+}
