@@ -11,6 +11,7 @@ use std::{
 
 use anyhow::Context as _;
 use axum::{Router, response::Redirect, routing::get};
+use http::StatusCode;
 use keyraft_cluster::{Cluster, Operators};
 use keyraft_core::{
     Core, bootstrap,
@@ -29,11 +30,12 @@ use keyraft_login::Login;
 use keyraft_model::{Realm, UnixMs};
 use keyraft_oidc::{Oidc, OpenIdConnect};
 use keyraft_store::{Db, Error as StoreError};
-use keyraft_web::{RealmSource, assets, layers};
+use keyraft_web::{RealmSource, RequestOrigin, assets, layers, page};
 use tokio::runtime::Handle;
 
 use crate::{
-    config::{Config, Mode, Problems, Target},
+    config::{ALLOW_PLAIN, Config, Mode, Problem, Problems, Target, TlsMode},
+    features,
     readiness::Probe,
     sessions,
 };
@@ -133,11 +135,11 @@ async fn open_store_or_kept(config: &Config) -> anyhow::Result<Opened> {
     loop {
         let error = match seal::open_store_or_kept(&settings, &masters, "start", &kept).await {
             Err(OpenError::Store(error @ StoreError::Unavailable { .. }))
-                if began.elapsed() < FIRST_ANSWER =>
+                if began.elapsed() < FIRST_ANSWER && error.tls_failure().is_none() =>
             {
                 error
             }
-            opened => return opened.context("the database cannot be opened"),
+            opened => return opened.map_err(|error| explain(config, error)),
         };
         let why = format!("{:#}", anyhow::Error::new(error));
         if why != told {
@@ -171,7 +173,27 @@ fn master_keys(config: &Config) -> anyhow::Result<MasterKeys> {
 /// What could not be opened.
 pub(crate) async fn open_store(config: &Config) -> anyhow::Result<(Db, DataKeys)> {
     let settings = store_settings(config)?;
-    seal::open_store(&settings, &master_keys(config)?, "start").await.context("the database cannot be opened")
+    seal::open_store(&settings, &master_keys(config)?, "start").await.map_err(|error| explain(config, error))
+}
+
+/// Turns a failure of database TLS into a problem with the lines that resolve it.
+fn explain(config: &Config, error: OpenError) -> anyhow::Error {
+    let OpenError::Store(store) = &error else {
+        return anyhow::Error::new(error).context("the database cannot be opened");
+    };
+    let Some(reason) = store.tls_failure() else { return error.into() };
+    let remedy =
+        "Give the database a certificate for its host name and name the CA, or allow unverified connections.";
+    let mut problem = Problem::new("db.tls_mode", format!("TLS with the database failed: {reason}"), remedy);
+    if config.database_verified_by_default().is_some() {
+        problem = problem.with_line(ALLOW_PLAIN);
+        if reason.contains("certificate") {
+            problem = problem.with_line(
+                "KC_DB_TLS_TRUST_STORE_FILE: /path/to/ca.crt  # instead, to verify its certificate",
+            );
+        }
+    }
+    Problems(vec![problem]).into()
 }
 
 /// Where the database is and how much of it to use.
@@ -185,6 +207,12 @@ pub(crate) fn store_settings(config: &Config) -> Result<keyraft_store::Settings,
     };
     let mut settings = keyraft_store::Settings::new(url);
     settings.max_connections = config.database.pool_max_size;
+    if config.database.tls_mode == Some(TlsMode::VerifyServer) && !config.roots.is_empty() {
+        let encoded = config.roots.iter().map(|root| keyraft_crypto::encoding::base64(root));
+        let blocks = encoded
+            .map(|text| ["-----BEGIN CERTIFICATE-----\n", &text, "\n-----END CERTIFICATE-----\n"].concat());
+        settings.root_certificates = Some(blocks.collect());
+    }
     Ok(settings)
 }
 
@@ -199,8 +227,9 @@ pub(crate) fn core_over(
     keys: DataKeys,
 ) -> anyhow::Result<Core> {
     let hasher = Hasher::start().context("no threads for password hashing")?;
-    let outbound = Outbound::with(config.outbound.guard(config.mode), config.outbound.recaptcha())
-        .context("no client for outbound requests")?;
+    let outbound =
+        Outbound::with(config.outbound.guard(config.mode), config.outbound.recaptcha(), config.egress()?)
+            .context("no client for outbound requests")?;
     let copies = Copies::open(&config.general.data_dir.join("copies"), &keys);
     Ok(Core::with_copies(store, cluster, hasher, keys, outbound, copies))
 }
@@ -230,16 +259,18 @@ fn router(config: &Config, core: &Core) -> Router {
         .merge(keyraft_console::account::router(oidc))
         .merge(keyraft_console::welcome::router(core.clone(), config.mode == Mode::Dev))
         .merge(assets::router());
+    let router = features::hide(router, &config.disabled_features);
     let names = Arc::new(config.names());
     let path = names.relative_path.trim_end_matches('/').to_owned();
     let router = if path.is_empty() { router } else { below(&path, router) };
     layers(router, names, Realms(core.clone()))
 }
 
-/// Everything below a path. A router that is nested answers at the path itself, and not with a slash behind it.
+/// Everything below a path. A nested router answers at the path itself; `/` and the path with a slash lead there.
 fn below(path: &str, router: Router) -> Router {
-    let root = Redirect::to(path);
-    Router::new().nest(path, router).route(&format!("{path}/"), get(async move || root))
+    let root = get(async |origin: RequestOrigin| page::redirect(StatusCode::FOUND, &origin.root));
+    let with_slash = get(async |origin: RequestOrigin| Redirect::to(&origin.root));
+    Router::new().nest(path, router).route(&format!("{path}/"), with_slash).route("/", root)
 }
 
 /// Where the layers find a realm's security headers.

@@ -3,6 +3,8 @@
 //! Every setting of the table is a flag of every command that reads the configuration, so a flag can neither
 //! be forgotten nor differ from its setting.
 
+mod keycloak;
+
 use std::{io::Write as _, path::PathBuf, sync::LazyLock};
 
 use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand, builder::ValueParser};
@@ -11,7 +13,13 @@ use crate::config::{Sources, section::Field, sources::fields};
 
 /// A single sign-on identity server: OpenID Connect and OAuth 2 on Keycloak's wire.
 #[derive(Debug, Parser)]
-#[command(name = "keyraft", version, propagate_version = true, max_term_width = 110)]
+#[command(
+    name = "keyraft",
+    version,
+    propagate_version = true,
+    max_term_width = 110,
+    args_override_self = true
+)]
 pub(crate) struct Cli {
     /// What to do.
     #[command(subcommand)]
@@ -25,6 +33,27 @@ pub(crate) enum Command {
     StartDev(Start),
     /// Start for production: refuses settings that are unsafe.
     Start(Start),
+    /// Check that the server on this data folder is ready, for container health checks.
+    Health {
+        /// The settings.
+        #[command(flatten)]
+        settings: Settings,
+    },
+    /// Do nothing, for scripts that run `kc.sh build`: Keyraft has no build step.
+    Build {
+        /// The settings.
+        #[command(flatten)]
+        settings: Settings,
+    },
+    /// Print the configuration, like `config show`.
+    ShowConfig {
+        /// Keycloak's filter; every setting is printed.
+        #[arg(hide = true, value_parser = ["all", "none", "current"])]
+        filter: Option<String>,
+        /// The options.
+        #[command(flatten)]
+        look: Look,
+    },
     /// Look at the configuration without starting.
     Config {
         /// What to look at.
@@ -64,12 +93,12 @@ pub(crate) enum Command {
 /// Options of `start` and `start-dev`.
 #[derive(Debug, Args)]
 pub(crate) struct Start {
-    /// Import the realms in the folder `import` of the data folder; those that exist already are left alone.
+    /// Import the realms in the import folder (--import-dir); those that exist already are left alone.
     #[arg(long)]
     pub import_realm: bool,
-    /// Taken for the sake of Keycloak's command lines; there is no build that it could skip.
+    /// Check the settings and exit, like `config check`.
     #[arg(long, hide = true)]
-    pub optimized: bool,
+    pub dry_run: bool,
     /// The settings.
     #[command(flatten)]
     pub settings: Settings,
@@ -351,6 +380,7 @@ pub(crate) enum Users {
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
     flags: Vec<(String, String)>,
+    keycloak_arguments: Vec<String>,
     file: Option<PathBuf>,
 }
 
@@ -363,14 +393,14 @@ impl Settings {
             .filter_map(|(name, text)| Some((name.into_string().ok()?, text.into_string().ok()?)))
             .collect();
         let file = self.file.or_else(|| std::env::var_os("KEYRAFT_CONFIG_FILE").map(PathBuf::from));
-        Sources { flags: self.flags, environment, file: file.filter(|path| !path.as_os_str().is_empty()) }
+        let file = file.filter(|path| !path.as_os_str().is_empty());
+        Sources { flags: self.flags, keycloak_arguments: self.keycloak_arguments, environment, file }
     }
 }
 
 /// A flag and the setting behind it.
 struct Flag {
     name: String,
-    aliases: Vec<String>,
     field: &'static Field,
     help: String,
 }
@@ -379,12 +409,7 @@ static FLAGS: LazyLock<Vec<Flag>> = LazyLock::new(|| {
     let flag = |field: &'static Field| {
         let text = field.text();
         let sentence = text.split("\n\n").next().unwrap_or_default().trim_end_matches('.');
-        Flag {
-            name: field.flag(),
-            aliases: field.spi_flags(),
-            field,
-            help: format!("{sentence} [env: {}]", field.variable()),
-        }
+        Flag { name: field.flag(), field, help: format!("{sentence} [env: {}]", field.variable()) }
     };
     fields().map(flag).collect()
 });
@@ -395,11 +420,12 @@ impl Args for Settings {
             .long("config-file")
             .value_name("FILE")
             .value_parser(ValueParser::path_buf())
-            .help("TOML file with settings [env: KEYRAFT_CONFIG_FILE]");
-        FLAGS.iter().fold(command.arg(file), |command, flag| {
+            .help("TOML file with settings, or a keycloak.conf [env: KEYRAFT_CONFIG_FILE]");
+        let keycloak =
+            Arg::new(keycloak::ARGUMENT).long(keycloak::ARGUMENT).action(clap::ArgAction::Append).hide(true);
+        FLAGS.iter().fold(command.arg(file).arg(keycloak), |command, flag| {
             let arg = Arg::new(flag.name.as_str())
                 .long(flag.name.as_str())
-                .aliases(flag.aliases.iter().map(String::as_str))
                 .value_name("VALUE")
                 .allow_hyphen_values(false)
                 .hide_short_help(true)
@@ -422,6 +448,7 @@ impl FromArgMatches for Settings {
         };
         Ok(Self {
             flags: FLAGS.iter().filter_map(given).collect(),
+            keycloak_arguments: matches.get_many(keycloak::ARGUMENT).into_iter().flatten().cloned().collect(),
             file: matches.get_one("config-file").cloned(),
         })
     }
@@ -434,7 +461,7 @@ impl FromArgMatches for Settings {
 
 /// Reads the command line; help, version and mistakes end the process here.
 pub(crate) fn parse() -> Command {
-    Cli::parse().command
+    Cli::parse_from(keycloak::rewrite(std::env::args_os().collect())).command
 }
 
 /// Writes to standard output. A reader that has gone away is no failure.
@@ -445,6 +472,17 @@ pub(crate) fn say(text: &str) {
 /// Writes to standard error.
 pub(crate) fn complain(text: &str) {
     let _ = writeln!(std::io::stderr().lock(), "{}", text.trim_end_matches('\n'));
+}
+
+/// The sources that a command line of `start` names, without the environment.
+#[cfg(test)]
+pub(crate) fn sources_of(line: &[&str]) -> Result<Sources, clap::Error> {
+    let cli = Cli::try_parse_from(keycloak::rewrite(line.iter().map(Into::into).collect()))?;
+    let Command::Start(Start { settings: Settings { flags, keycloak_arguments, file }, .. }) = cli.command
+    else {
+        panic!("another command")
+    };
+    Ok(Sources { flags, keycloak_arguments, file, environment: Vec::new() })
 }
 
 #[cfg(test)]
@@ -459,22 +497,25 @@ mod tests {
     }
 
     #[test]
-    fn keycloaks_option_names_are_flags() {
-        let line = [
-            "keyraft",
-            "start",
-            "--optimized",
-            "--hostname=https://sso.example.com",
-            "--http-enabled",
-            "true",
-        ];
-        let Command::Start(start) = Cli::try_parse_from(line).expect("a command line").command else {
-            panic!("another command")
-        };
+    fn keycloaks_command_line_parses_with_options_before_the_command() {
+        let line = "kc.sh -v -cf my.conf --debug 5005 start --optimized --hostname=a --http-enabled true --hostname b \
+                    -Dkc.x=1 --spi-theme--static-max-age -1 --features=a,b --import-realm";
 
-        assert!(start.optimized && !start.import_realm);
-        let flags: Vec<_> =
-            start.settings.flags.iter().map(|(key, text)| (key.as_str(), text.as_str())).collect();
-        assert_eq!(flags, [("hostname.url", "https://sso.example.com"), ("http.enabled", "true")]);
+        let sources = sources_of(&line.split_whitespace().collect::<Vec<_>>()).expect("a command line");
+
+        let flags: Vec<_> = sources.flags.iter().map(|(key, text)| (key.as_str(), text.as_str())).collect();
+        assert_eq!(flags, [("hostname.url", "b"), ("http.enabled", "true")]);
+        assert_eq!(
+            sources.keycloak_arguments,
+            ["-v", "--debug", "--optimized", "-Dkc.x=1", "--spi-theme--static-max-age=-1", "--features=a,b"]
+        );
+        assert_eq!(sources.file, Some("my.conf".into()));
+    }
+
+    #[test]
+    fn unknown_flags_and_missing_values_are_errors() {
+        for wrong in [&["--http-prot=1"][..], &["--features"], &["--http-port", "--import-realm"]] {
+            assert!(sources_of(&[&["keyraft", "start"], wrong].concat()).is_err(), "{wrong:?}");
+        }
     }
 }

@@ -2,13 +2,19 @@
 
 #![expect(clippy::disallowed_methods, reason = "runs before anything is served")]
 
-use std::{fs, io::ErrorKind, os::unix::fs::DirBuilderExt as _, path::Path};
+use std::{
+    fs,
+    io::ErrorKind,
+    os::unix::fs::DirBuilderExt as _,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use anyhow::Context as _;
 use keyraft_core::seal;
 use keyraft_crypto::{Secret, random};
 
-use crate::config::Config;
+use crate::config::{Config, DatabaseKind, Target, TlsMode};
 
 /// File with the master key, in the data folder.
 const MASTER_KEY: &str = "master.key";
@@ -29,9 +35,23 @@ pub(crate) enum FirstAdministrator {
 /// # Errors
 /// What the file system refuses.
 pub(crate) fn prepare(config: &mut Config) -> anyhow::Result<FirstAdministrator> {
+    // A name without a dot is a service in the same Compose file or namespace, which rarely has a certificate.
+    if let Some(host) = config.database_verified_by_default().filter(|host| !host.contains(['.', ':'])) {
+        tracing::warn!(
+            "start-dev connects to the database {host} without verified TLS; `start` needs KC_DB_TLS_MODE=disabled for that"
+        );
+        config.database.tls_mode = Some(TlsMode::Disabled);
+    }
     let folder = &config.general.data_dir;
     make_folder(folder)?;
     if config.general.master_key.is_empty() {
+        if matches!(config.database_target(), Ok(Target::Postgres(_))) {
+            let file = folder.join(MASTER_KEY);
+            tracing::warn!(
+                "the database cannot be opened without {}; keep it, or set KEYRAFT_MASTER_KEY to its content",
+                file.display()
+            );
+        }
         config.general.master_key = vec![master_key(folder)?];
     }
     if config.bootstrap_admin.password.is_some() {
@@ -40,6 +60,37 @@ pub(crate) fn prepare(config: &mut Config) -> anyhow::Result<FirstAdministrator>
     let password = random::alphanumeric(PASSWORD_CHARS);
     config.bootstrap_admin.password = Some(Secret::new(password.as_str()));
     Ok(FirstAdministrator::MadeUp(Secret::new(password)))
+}
+
+/// A folder that is removed on drop.
+#[derive(Debug)]
+pub(crate) struct TemporaryFolder(PathBuf);
+
+impl Drop for TemporaryFolder {
+    fn drop(&mut self) {
+        if let Err(error) = fs::remove_dir_all(&self.0) {
+            tracing::warn!(%error, "failed to remove {}", self.0.display());
+        }
+    }
+}
+
+/// For Keycloak's `dev-mem`, replaces the data folder with a new temporary one. Input folders stay where they are.
+///
+/// # Errors
+/// What the file system refuses.
+pub(crate) fn use_temporary_folder(config: &mut Config) -> anyhow::Result<()> {
+    if config.database.kind != Some(DatabaseKind::Temporary) {
+        return Ok(());
+    }
+    let folder = std::env::temp_dir().join(format!("keyraft-{}", random::alphanumeric(12)));
+    make_folder(&folder)?;
+    config.temporary_folder = Some(Arc::new(TemporaryFolder(folder.clone())));
+    config.general.import_dir = Some(config.general.import_folder());
+    if config.general.master_key.is_empty() {
+        config.general.master_key = vec![master_key(&folder)?];
+    }
+    config.general.data_dir = folder;
+    Ok(())
 }
 
 /// The master key that `start-dev` has left in a data folder, for the commands that work on that folder.

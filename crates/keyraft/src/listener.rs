@@ -10,6 +10,7 @@ mod activity;
 mod drain;
 mod exchange;
 mod linger;
+mod proxy_protocol;
 
 use std::{
     convert::Infallible,
@@ -32,7 +33,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto::Builder,
 };
-use keyraft_web::layers::Encrypted;
+use keyraft_web::{guard, hostname::IpRange, layers::Encrypted};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
@@ -69,28 +70,44 @@ pub(crate) struct Timeouts {
     pub body: Duration,
 }
 
+/// The first byte of a TLS connection: the content type of a handshake record.
+const TLS_HANDSHAKE: u8 = 22;
+
+/// What a listener accepts. By default that is plain HTTP, from the client itself.
+#[derive(Clone, Default)]
+pub(crate) struct Protocols {
+    /// Present for HTTPS.
+    pub tls: Option<TlsAcceptor>,
+    /// Whether an HTTPS listener serves plain HTTP too.
+    pub allows_plain: bool,
+    /// The peers whose connections start with a PROXY protocol header.
+    pub proxies: Vec<IpRange>,
+    /// Whether paths are normalized before routing.
+    pub normalizes_paths: bool,
+}
+
 /// A bound socket.
 pub(crate) struct Listener {
     socket: TcpListener,
-    tls: Option<TlsAcceptor>,
+    protocols: Arc<Protocols>,
     timeouts: Timeouts,
 }
 
 impl Listener {
-    /// Binds; with `tls` it speaks https.
+    /// Binds the socket.
     ///
     /// # Errors
     /// The address is taken, or not of this machine.
     pub(crate) async fn bind(
         host: IpAddr,
         port: u16,
-        tls: Option<TlsAcceptor>,
+        protocols: Protocols,
         timeouts: Timeouts,
     ) -> anyhow::Result<Self> {
         let address = SocketAddr::new(host, port);
         let socket =
             TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))?;
-        Ok(Self { socket, tls, timeouts })
+        Ok(Self { socket, protocols: Arc::new(protocols), timeouts })
     }
 
     /// Where it listens; tells the port when any free one was asked for.
@@ -126,10 +143,10 @@ impl Listener {
                 stop: stop.clone(),
                 timeouts: self.timeouts,
                 activity: Activity::new(self.timeouts),
+                protocols: Arc::clone(&self.protocols),
             };
-            let tls = self.tls.clone();
             tokio::spawn(async move {
-                connection.take(stream, tls).await;
+                connection.take(stream).await;
                 drop(slot);
             });
         }
@@ -147,20 +164,45 @@ struct Connection {
     stop: Stop,
     timeouts: Timeouts,
     activity: Activity,
+    protocols: Arc<Protocols>,
 }
 
 impl Connection {
-    async fn take(self, stream: TcpStream, tls: Option<TlsAcceptor>) {
+    async fn take(mut self, mut stream: TcpStream) {
         // Answers are small and written whole: waiting to fill a packet would only delay them.
         let _ = stream.set_nodelay(true);
+        let deadline = tokio::time::Instant::now() + self.timeouts.first_request;
+        let stop = self.stop.clone();
+        let preamble = tokio::select! {
+            biased;
+            read = tokio::time::timeout_at(deadline, self.read_preamble(&mut stream)) => read,
+            () = stop.wanted() => return,
+        };
+        let tls = match preamble.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            Ok(tls) => tls,
+            Err(error) => return tracing::debug!(peer = %self.peer, "no PROXY header or first byte: {error}"),
+        };
         let exchange = Exchange::default();
         let stream = Lingering::new(stream, exchange.clone());
         let Some(tls) = tls else { return self.speak(stream, exchange, false).await };
-        match tokio::time::timeout(self.timeouts.first_request, tls.accept(stream)).await {
+        match tokio::time::timeout_at(deadline, tls.accept(stream)).await {
             Ok(Ok(stream)) => self.speak(stream, exchange, true).await,
             Ok(Err(error)) => tracing::debug!(peer = %self.peer, "no TLS handshake: {error}"),
             Err(_) => tracing::debug!(peer = %self.peer, "the TLS handshake took too long"),
         }
+    }
+
+    /// Takes the client's address from the PROXY header, if one is due. Returns the acceptor if TLS follows.
+    async fn read_preamble(&mut self, stream: &mut TcpStream) -> std::io::Result<Option<TlsAcceptor>> {
+        // Prevents IP address spoofing: only trusted peers may send the header.
+        if self.protocols.proxies.iter().any(|range| range.contains(self.peer.ip())) {
+            self.peer = proxy_protocol::read_client(stream).await?.unwrap_or(self.peer);
+        }
+        let mut first = [TLS_HANDSHAKE];
+        if self.protocols.tls.is_some() && self.protocols.allows_plain {
+            stream.peek(&mut first).await?;
+        }
+        Ok(self.protocols.tls.clone().filter(|_| first == [TLS_HANDSHAKE]))
     }
 
     async fn speak(
@@ -169,7 +211,7 @@ impl Connection {
         exchange: Exchange,
         encrypted: bool,
     ) {
-        let Self { peer, router, stop, timeouts, activity } = self;
+        let Self { peer, router, stop, timeouts, activity, protocols } = self;
         let (stream, requests) = (Metered { stream, activity: activity.clone() }, activity.clone());
         let service = hyper::service::service_fn(move |request: Request<Incoming>| {
             let in_progress = requests.begin_request();
@@ -179,6 +221,11 @@ impl Connection {
                 Version::HTTP_2 => Body::new(Paced::new(Drained::new(body), exchange.clone(), timeouts.body)),
                 _ => Body::new(Paced::new(body, exchange.clone(), timeouts.body)),
             });
+            if protocols.normalizes_paths
+                && let Some(uri) = guard::normalize(request.uri())
+            {
+                *request.uri_mut() = uri;
+            }
             request.extensions_mut().insert(ConnectInfo(peer));
             if encrypted {
                 request.extensions_mut().insert(Encrypted);

@@ -9,6 +9,8 @@ mod commands;
 mod config;
 mod control;
 mod dev;
+mod features;
+mod health;
 mod listener;
 mod management;
 mod readiness;

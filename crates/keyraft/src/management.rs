@@ -14,20 +14,39 @@ use http::{StatusCode, header};
 use serde::Serialize;
 
 use crate::{
-    config::Management,
+    config::Endpoints,
     readiness::{Phase, Probe, Readiness},
     telemetry::Metrics,
 };
 
-/// What the management port serves: below `relative_path`, which Keycloak's inherits, and at the root as well.
+/// What the management port serves: below `relative_path`, and at the root as well.
 pub(crate) fn router(
-    config: &Management,
+    endpoints: Endpoints,
     relative_path: &str,
     readiness: Readiness,
     metrics: Metrics,
 ) -> Router {
+    let mut router = routes(endpoints, readiness, metrics);
+    if !relative_path.is_empty() {
+        router = router.clone().nest(relative_path, router);
+    }
+    router.fallback(not_found)
+}
+
+/// The routes to merge into those of the main ports.
+pub(crate) fn main_routes(
+    endpoints: Endpoints,
+    relative_path: &str,
+    readiness: Readiness,
+    metrics: Metrics,
+) -> Router {
+    let routes = routes(endpoints, readiness, metrics);
+    if relative_path.is_empty() { routes } else { Router::new().nest(relative_path, routes) }
+}
+
+fn routes(endpoints: Endpoints, readiness: Readiness, metrics: Metrics) -> Router {
     let mut router = Router::new();
-    if config.health_enabled {
+    if endpoints.health {
         let health = Router::new()
             .route("/health", get(ready))
             .route("/health/ready", get(ready))
@@ -36,13 +55,10 @@ pub(crate) fn router(
             .with_state(readiness);
         router = router.merge(health);
     }
-    if config.metrics_enabled {
+    if endpoints.metrics {
         router = router.route("/metrics", get(scrape).with_state(metrics));
     }
-    if !relative_path.is_empty() {
-        router = router.clone().nest(relative_path, router);
-    }
-    router.fallback(not_found)
+    router
 }
 
 /// The body of a health answer (`MicroProfile` Health).
@@ -173,7 +189,7 @@ mod tests {
 
     async fn ask(readiness: &Readiness, path: &str) -> (u16, serde_json::Value) {
         let config = Config::read(Mode::Dev, &Sources::default()).config.management;
-        let router = router(&config, "", readiness.clone(), Metrics::detached());
+        let router = router(config.own_endpoints(), "", readiness.clone(), Metrics::detached());
         let request = Request::get(path).body(Body::empty()).expect("a request");
         let response = router.oneshot(request).await.expect("infallible");
         let status = response.status().as_u16();

@@ -12,19 +12,52 @@ use std::{
 use anyhow::Context as _;
 use keyraft_core::loops::Pulse;
 use rustls::{
-    ServerConfig,
+    ConfigBuilder, ServerConfig, WantsVerifier,
     crypto::aws_lc_rs::{default_provider, sign::any_supported_type},
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
     server::{ClientHello, ResolvesServerCert},
     sign::CertifiedKey,
+    version::{TLS12, TLS13},
 };
 use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 
-use crate::{config::Https, shutdown::Stop};
+use crate::shutdown::Stop;
 
 /// How often the files are looked at.
 const LOOK_EVERY: Duration = Duration::from_mins(1);
+
+/// The TLS settings of one listener.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tls<'a> {
+    /// The PEM file with the certificate chain.
+    pub certificate: &'a Path,
+    /// The PEM file with the private key.
+    pub key: &'a Path,
+    /// The allowed versions, such as `TLSv1.3`.
+    pub protocols: &'a [String],
+    /// The IANA names of the allowed cipher suites; empty for all.
+    pub cipher_suites: &'a [String],
+}
+
+impl Tls<'_> {
+    /// A configuration that is limited to the allowed versions and cipher suites.
+    ///
+    /// # Errors
+    /// No available cipher suite of an allowed version is allowed.
+    pub(crate) fn builder(&self) -> Result<ConfigBuilder<ServerConfig, WantsVerifier>, rustls::Error> {
+        let lists = |list: &[String], name: &str| list.iter().any(|entry| entry.eq_ignore_ascii_case(name));
+        let mut provider = default_provider();
+        provider.cipher_suites.retain(|suite| {
+            let name = suite.suite().as_str().unwrap_or_default().replace("TLS13_", "TLS_");
+            self.cipher_suites.is_empty() || lists(self.cipher_suites, &name)
+        });
+        let versions = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)].into_iter();
+        let versions = versions.filter(|(name, _)| lists(self.protocols, name)).map(|(_, version)| version);
+        ServerConfig::builder_with_provider(Arc::new(provider))
+            .with_protocol_versions(&versions.collect::<Vec<_>>())
+    }
+}
 
 /// A certificate with its key, and where they come from.
 #[derive(Debug)]
@@ -34,30 +67,17 @@ pub(crate) struct Certificate {
 }
 
 impl Certificate {
-    /// Reads the pair that the configuration names; nothing when https is off.
+    /// Reads the certificate, and makes the acceptor that serves it.
     ///
     /// # Errors
     /// A file that cannot be read, is no PEM, or a key that belongs to another certificate.
-    pub(crate) fn open(https: &Https) -> anyhow::Result<Option<Arc<Self>>> {
-        let (Some(certificate), Some(key)) = (&https.certificate_file, &https.certificate_key_file) else {
-            return Ok(None);
-        };
-        let pair = read(certificate, key)?;
-        let files = [certificate.clone(), key.clone()];
-        Ok(Some(Arc::new(Self { files, current: watch::Sender::new(Arc::new(pair)) })))
-    }
-
-    /// What a listener needs to speak TLS 1.2 and 1.3 with it.
-    ///
-    /// # Errors
-    /// None that the fixed set of algorithms can cause.
-    pub(crate) fn acceptor(self: &Arc<Self>) -> anyhow::Result<TlsAcceptor> {
-        let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
-            .with_safe_default_protocol_versions()?
-            .with_no_client_auth()
-            .with_cert_resolver(Arc::clone(self) as Arc<dyn ResolvesServerCert>);
+    pub(crate) fn open(tls: Tls<'_>) -> anyhow::Result<(Arc<Self>, TlsAcceptor)> {
+        let current = watch::Sender::new(Arc::new(read(tls.certificate, tls.key)?));
+        let certificate = Arc::new(Self { files: [tls.certificate.to_owned(), tls.key.to_owned()], current });
+        let resolver = Arc::clone(&certificate) as Arc<dyn ResolvesServerCert>;
+        let mut config = tls.builder()?.with_no_client_auth().with_cert_resolver(resolver);
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        Ok(TlsAcceptor::from(Arc::new(config)))
+        Ok((certificate, TlsAcceptor::from(Arc::new(config))))
     }
 
     /// Looks at the files once a minute and takes a new pair over, until `stop`.

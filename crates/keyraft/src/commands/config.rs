@@ -33,7 +33,8 @@ fn mode(look: &Look) -> (Mode, &'static str) {
     if look.dev { (Mode::Dev, "start-dev") } else { (Mode::Production, "start") }
 }
 
-fn warn(warnings: &[String]) {
+/// Prints warnings on standard error.
+pub(super) fn warn(warnings: &[String]) {
     for warning in warnings {
         complain(&format!("warning: {}", warning.escape_debug()));
     }

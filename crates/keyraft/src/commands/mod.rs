@@ -2,11 +2,13 @@
 
 mod apply;
 mod bootstrap_admin;
+mod build;
 mod cluster;
 mod config;
 mod db;
 mod doctor;
 mod export;
+mod health;
 mod import;
 mod offline;
 mod repair;
@@ -19,7 +21,7 @@ use anyhow::Context as _;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
-    cli::Command,
+    cli::{Command, ConfigVerb},
     config::{Config, Mode},
 };
 
@@ -31,6 +33,9 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::StartDev(options) => start::run(Mode::Dev, options),
         Command::Start(options) => start::run(Mode::Production, options),
+        Command::Health { settings } => health::run(settings),
+        Command::Build { settings } => build::run(settings),
+        Command::ShowConfig { look, .. } => config::run(ConfigVerb::Show(look)),
         Command::Config { verb } => config::run(verb),
         Command::BootstrapAdmin { verb } => bootstrap_admin::run(verb),
         Command::Db { verb } => db::run(verb),

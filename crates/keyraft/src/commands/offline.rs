@@ -23,6 +23,7 @@ pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
     for warning in &loaded.warnings {
         complain(&format!("warning: {}", warning.escape_debug()));
     }
+    dev::use_temporary_folder(&mut loaded.config)?;
     let general = &mut loaded.config.general;
     if general.master_key.is_empty() {
         general.master_key.extend(dev::existing_master_key(&general.data_dir)?);

@@ -4,26 +4,33 @@
 //! the rooms open, requests are taken. Stopping goes the other way round, so that no request meets a closed
 //! room and no acknowledged write is lost.
 
-use std::{sync::Arc, time::Duration};
+mod listeners;
+
+use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
+use axum::Router;
 use keyraft_cluster::Operators;
 use keyraft_core::loops::{Loops, Pulse};
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::{
+    runtime::{Builder, Handle, Runtime},
+    task::JoinHandle,
+};
 use tower::layer::layer_fn;
 
+use self::listeners::Listeners;
 use crate::{
     assemble::{self, House},
     cli::{Start, say},
-    config::{Config, Mode},
+    config::{Config, Endpoints, Mode},
     control,
     dev::{self, FirstAdministrator},
-    listener::{Listener, Timeouts},
+    health::Published,
+    listener::Listener,
     management,
     readiness::Readiness,
     shutdown::{Signals, Stop, on_signal},
     telemetry::{self, Measured, Metrics},
-    tls::Certificate,
 };
 
 /// How often samples are folded into buckets.
@@ -40,6 +47,12 @@ pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");
     }
+    if options.dry_run {
+        return Ok(());
+    }
+    // `keyraft health` looks here, also when `dev-mem` moves the data.
+    let data_dir = config.general.data_dir.clone();
+    dev::use_temporary_folder(&mut config)?;
     let administrator = match mode {
         Mode::Dev => dev::prepare(&mut config)?,
         Mode::Production => FirstAdministrator::AsConfigured,
@@ -48,7 +61,7 @@ pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
     // them would cost the cluster its leader. Nor does it wait for probes and work in the background.
     let (requests, cluster, node) = (super::runtime(&config)?, thread("cluster")?, thread("node")?);
     let threads = Threads { requests: requests.handle().clone(), cluster: cluster.handle().clone() };
-    node.block_on(serve(config, administrator, options.import_realm, threads))
+    node.block_on(serve(&config, &data_dir, administrator, options.import_realm, threads))
 }
 
 /// Where things run that do not run in the background.
@@ -63,50 +76,16 @@ fn thread(name: &str) -> anyhow::Result<Runtime> {
     builder.worker_threads(1).thread_name(name).enable_all().build().context("cannot start threads")
 }
 
-/// What is open before the rooms are.
-struct Doors {
-    http: Vec<(Listener, &'static str)>,
-    management: Option<Listener>,
-    certificate: Option<Arc<Certificate>>,
-}
-
-impl Doors {
-    /// Reads what has to be read, then binds everything: a port that is taken must not be found out after
-    /// the database was migrated.
-    async fn open(config: &Config) -> anyhow::Result<Self> {
-        let certificate = Certificate::open(&config.https)?;
-        let tls = certificate.as_ref().map(Certificate::acceptor).transpose()?;
-        let timeouts = Timeouts {
-            first_request: config.http.first_request_timeout,
-            idle: config.http.idle_timeout,
-            body: config.http.body_timeout,
-        };
-        let mut http = Vec::new();
-        if config.http.enabled {
-            http.push((Listener::bind(config.http.host, config.http.port, None, timeouts).await?, "http"));
-        }
-        if tls.is_some() {
-            http.push((Listener::bind(config.http.host, config.https.port, tls, timeouts).await?, "https"));
-        }
-        let management = if config.management.is_on() {
-            let host = config.management.host.unwrap_or(config.http.host);
-            Some(Listener::bind(host, config.management.port, None, timeouts).await?)
-        } else {
-            None
-        };
-        Ok(Self { http, management, certificate })
-    }
-}
-
 async fn serve(
-    config: Config,
+    config: &Config,
+    data_dir: &Path,
     administrator: FirstAdministrator,
     import: bool,
     threads: Threads,
 ) -> anyhow::Result<()> {
     let began = std::time::Instant::now();
     let mut signals = Signals::listen().context("cannot listen for signals")?;
-    let doors = Doors::open(&config).await?;
+    let listeners = Listeners::bind(config).await?;
     let loops = Loops::default();
     let metrics = Metrics::start(loops.clone()).context("cannot collect metrics")?;
     let operators = Operators::default();
@@ -124,25 +103,26 @@ async fn serve(
         let readiness = readiness.clone();
         move |pulse| readiness.clone().tell(pulse)
     });
-    let management = doors.management.map(|listener| {
-        if let Ok(address) = listener.address() {
-            tracing::info!("management port: http://{address}");
-        }
-        let path = config.http.relative_path.as_str();
-        let router = management::router(&config.management, path, readiness.clone(), metrics.clone());
-        tokio::spawn(listener.serve(router, MANAGEMENT_CONNECTIONS, closed.clone(), Duration::from_secs(1)))
-    });
-    if let Some(certificate) = doors.certificate {
+    let management = listeners.management.as_ref().map(|(listener, _)| listener);
+    let health_address = listeners.health.as_ref().or(management).map(Listener::address).transpose()?;
+    let monitoring = Monitoring { readiness: readiness.clone(), metrics, closed: closed.clone() };
+    let monitors = monitoring.serve(config, listeners.management, listeners.health);
+    for (name, certificate) in listeners.certificates {
         let stop = stop.clone();
-        loops.start("certificate", move |pulse| Arc::clone(&certificate).follow(stop.clone(), pulse));
+        loops.start(name, move |pulse| Arc::clone(&certificate).follow(stop.clone(), pulse));
     }
 
-    let opening = assemble::open(&config, import, operators, loops, threads.cluster);
+    let opening = assemble::open(config, import, operators, loops, threads.cluster);
     let house = tokio::select! {
         house = opening => house?,
         name = signals.next() => anyhow::bail!("{name} while starting"),
     };
-    tell(&config, &doors.http, &house, &administrator);
+    // Only now is the data folder known not to belong to another process.
+    let _published = match health_address {
+        Some(address) => Some(Published::new(data_dir, address).await),
+        None => None,
+    };
+    tell(config, &listeners.main, &house, &administrator);
     readiness.serving(house.probe());
     tracing::info!("ready after {} ms", began.elapsed().as_millis());
     tokio::spawn({
@@ -153,10 +133,10 @@ async fn serve(
         }
     });
     tokio::spawn(on_signal(signals, readiness, config.http.shutdown_delay, stop.clone()));
-    let router = house.router().layer(layer_fn(Measured::new));
+    let router = monitoring.add_to(house.router(), config).layer(layer_fn(Measured::new));
     let patience = config.http.shutdown_timeout;
-    let serving: Vec<_> = doors
-        .http
+    let serving: Vec<_> = listeners
+        .main
         .into_iter()
         .map(|(listener, _)| {
             threads.requests.spawn(listener.serve(
@@ -172,11 +152,54 @@ async fn serve(
     }
     house.close().await?;
     closed.now();
-    if let Some(management) = management {
-        management.await.context("the management port failed")?;
+    for monitor in monitors {
+        monitor.await.context("the management port failed")?;
     }
     tracing::info!("stopped");
     Ok(())
+}
+
+/// The state behind `/health` and `/metrics`.
+struct Monitoring {
+    readiness: Readiness,
+    metrics: Metrics,
+    /// Ends the listeners, after everything else has stopped.
+    closed: Stop,
+}
+
+impl Monitoring {
+    /// Starts serving the management port and the port for `keyraft health`.
+    fn serve(
+        &self,
+        config: &Config,
+        management: Option<(Listener, &str)>,
+        health: Option<Listener>,
+    ) -> Vec<JoinHandle<()>> {
+        let spawn = |listener: Listener, endpoints, path| {
+            let router = management::router(endpoints, path, self.readiness.clone(), self.metrics.clone());
+            tokio::spawn(listener.serve(
+                router,
+                MANAGEMENT_CONNECTIONS,
+                self.closed.clone(),
+                Duration::from_secs(1),
+            ))
+        };
+        let management = management.map(|(listener, scheme)| {
+            if let Ok(address) = listener.address() {
+                tracing::info!("management port: {scheme}://{address}");
+            }
+            let path = config.management.relative_path.as_ref().unwrap_or(&config.http.relative_path);
+            spawn(listener, config.management.own_endpoints(), path.as_str())
+        });
+        let health = health.map(|listener| spawn(listener, Endpoints { health: true, metrics: false }, ""));
+        management.into_iter().chain(health).collect()
+    }
+
+    /// Adds the endpoints that belong on the main ports.
+    fn add_to(self, router: Router, config: &Config) -> Router {
+        let (endpoints, path) = (config.management.main_endpoints(), config.http.relative_path.as_str());
+        management::main_routes(endpoints, path, self.readiness, self.metrics).merge(router)
+    }
 }
 
 async fn fold(metrics: Metrics, pulse: Pulse) {

@@ -17,13 +17,41 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
     check_timeouts(config, problems);
     check_master_key(config, problems);
     check_cluster::check(config, problems);
-    if config.proxy.headers.is_none() && !config.proxy.trusted_addresses.is_empty() {
-        let remedy = "Set KEYRAFT_PROXY_HEADERS to xforwarded or forwarded, or leave the addresses away.";
-        problems.push(Problem::new(
-            "proxy.trusted_addresses",
-            "is set, but no headers of a proxy count",
-            remedy,
-        ));
+    check_proxy(config, problems, warnings);
+    check_tls(config, problems);
+}
+
+fn check_proxy(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
+    if config.proxy.headers.is_some() && config.proxy.protocol_enabled {
+        let what = "is set together with proxy.headers: behind a TCP proxy, clients could forge the headers";
+        problems.push(Problem::new("proxy.protocol_enabled", what, "Keep the one that the proxy uses."));
+    }
+    if !config.proxy.is_on() && !config.proxy.trusted_addresses.is_empty() {
+        warnings.push(
+            "proxy.trusted_addresses has no effect without proxy.headers or proxy.protocol_enabled".into(),
+        );
+    }
+    problems.extend(config.outbound.proxies().err());
+}
+
+fn check_tls(config: &Config, problems: &mut Vec<Problem>) {
+    for (setting, tls) in
+        [("https.protocols", config.https.tls()), ("management.protocols", config.management_tls())]
+    {
+        if tls.is_some_and(|tls| tls.builder().is_err()) {
+            let remedy = "Allow TLSv1.3 or TLSv1.2, and an AES-GCM or ChaCha20 cipher suite of that version.";
+            problems.push(Problem::new(
+                setting,
+                "and the cipher suites have nothing available in common",
+                remedy,
+            ));
+        }
+    }
+    let management = &config.management;
+    let is_wanted = management.certificate_file.is_some() || management.certificate_key_file.is_some();
+    if is_wanted && management.allows_tls() && config.management_tls().is_none() {
+        let remedy = "Set both management.certificate_file and management.certificate_key_file.";
+        problems.push(Problem::new("management.certificate_file", "needs a certificate and its key", remedy));
     }
 }
 
@@ -47,6 +75,13 @@ fn check_database(config: &Config, problems: &mut Vec<Problem>, warnings: &mut V
         }
         Err(problem) => problems.push(problem),
     }
+    let database = &config.database;
+    if database.url.is_some() && database.used_url().is_none() {
+        warnings.push("db.url names an H2 database, which is not read; SQLite takes its place".into());
+    }
+    if database.host.is_some() && database.used_host().is_none() {
+        warnings.push("db.host is not used, because db.url is set or the database is embedded".into());
+    }
     if config.database.pool_max_size == 0 {
         problems.push(Problem::new("db.pool_max_size", "is 0", "Allow one connection at least."));
     }
@@ -59,8 +94,8 @@ fn check_hostname(config: &Config, problems: &mut Vec<Problem>, warnings: &mut V
             "Set KEYRAFT_HOSTNAME, or leave KEYRAFT_HOSTNAME_STRICT away: names then follow the request.";
         problems.push(Problem::new("hostname.strict", "is true, and no host name is set", remedy));
     }
-    if let (Mode::Production, Some(PublicUrl::Host(_)), Some(url)) =
-        (config.mode, &config.hostname.url, config.public_url())
+    if let (Mode::Production, true, Some(PublicUrl::Host(_)), Some(url)) =
+        (config.mode, config.hostname.strict, &config.hostname.url, config.public_url())
     {
         warnings.push(format!(
             "hostname.url is a bare host name, which means {url} here; set KEYRAFT_HOSTNAME to the full URL if \
@@ -112,11 +147,14 @@ fn check_https(config: &Config, problems: &mut Vec<Problem>) {
     if !https.is_on() && !config.http.enabled {
         let remedy = "Give a certificate and its key (KEYRAFT_HTTPS_CERTIFICATE_FILE, KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE), \
                       or, behind a proxy that ends TLS, set KEYRAFT_HTTP_ENABLED=true and KEYRAFT_PROXY_HEADERS.";
-        problems.push(Problem::new(
-            "https.certificate_file",
-            "is not set, and plain http is off: nothing would listen",
-            remedy,
-        ));
+        problems.push(
+            Problem::new(
+                "https.certificate_file",
+                "is not set, and plain http is off: nothing would listen",
+                remedy,
+            )
+            .with_line("KC_HTTP_ENABLED: \"true\"  # only behind a proxy that terminates TLS"),
+        );
     }
 }
 

@@ -1,22 +1,29 @@
 //! Where durable data lives.
 //!
 //! Three ways to say it: a URL of ours (`postgres://…`, `sqlite:…`), Keycloak's JDBC URL, or Keycloak's parts
-//! (host, port, database). All end in one [`Target`]; what contradicts itself is a problem, never a choice.
+//! (host, port, database). All end in one [`Target`]. As in Keycloak, a URL takes precedence over the parts.
 
-use std::path::{Path, PathBuf};
+use std::{
+    net::Ipv6Addr,
+    path::{Path, PathBuf},
+};
 
 use keyraft_crypto::secret::Secret;
 use url::Url;
 
-use super::{problem::Problem, section::section, setting::Setting};
+use super::{
+    problem::Problem,
+    section::section,
+    setting::{Setting, choices},
+};
 
 section! {
     /// The database: PostgreSQL, CockroachDB, or an embedded SQLite file for a single node.
     pub Database in "db" {
         /// Database type: `postgres` (PostgreSQL and CockroachDB) or `sqlite`.
         ///
-        /// Keycloak's `dev-file` means `sqlite`. Its other vendors are rejected; move their data by export
-        /// and import.
+        /// Keycloak's `dev-file` means `sqlite`, and `dev-mem` keeps all data in a temporary folder that is
+        /// removed on exit. Its other vendors are rejected; move their data by export and import.
         ///
         /// Default: taken from `db.url` or `db.host`, otherwise `sqlite`. Env `KEYRAFT_DB`, Keycloak's
         /// `KC_DB`.
@@ -26,14 +33,14 @@ section! {
         /// Keycloak's `jdbc:postgresql://host/keycloak`.
         ///
         /// For any host but localhost, TLS with a verified certificate (`sslmode=verify-full`) is required
-        /// unless the URL sets another `sslmode`. `sslrootcert` names the CA file.
+        /// unless `db.tls_mode` or the URL's `sslmode` says otherwise. `sslrootcert` names the CA file.
         ///
         /// Default: `keyraft.db` in the data folder. Env `KEYRAFT_DB_URL` (`_FILE`), Keycloak's `KC_DB_URL`.
         url: Option<Secret> = "DB_URL" / "KC_DB_URL", "";
 
-        /// Database host, as an alternative to `db.url`.
+        /// Database host, used if `db.url` is not set.
         ///
-        /// No default. Env `KEYRAFT_DB_URL_HOST`, Keycloak's `KC_DB_URL_HOST`.
+        /// Default: `localhost` if `db.kind` is `postgres`. Env `KEYRAFT_DB_URL_HOST`, Keycloak's `KC_DB_URL_HOST`.
         host: Option<String> = "DB_URL_HOST" / "KC_DB_URL_HOST", "";
 
         /// Database port, used with `db.host`.
@@ -55,6 +62,20 @@ section! {
         ///
         /// No default. Env `KEYRAFT_DB_URL_PROPERTIES`, Keycloak's `KC_DB_URL_PROPERTIES`.
         properties: Option<String> = "DB_URL_PROPERTIES" / "KC_DB_URL_PROPERTIES", "";
+
+        /// TLS for a URL without `sslmode`: `verify-server`, or `disabled` to use unverified TLS only if the server
+        /// offers it.
+        ///
+        /// `verify-server` also trusts the CAs of `truststore.paths`.
+        ///
+        /// Default: verified, except on localhost and, with `start-dev`, for host names without a dot. Env
+        /// `KEYRAFT_DB_TLS_MODE`, Keycloak's `KC_DB_TLS_MODE`.
+        tls_mode: Option<TlsMode> = "DB_TLS_MODE" / "KC_DB_TLS_MODE", "";
+
+        /// PEM file with the CA of the database's certificate, for a URL without `sslrootcert`.
+        ///
+        /// No default. Env `KEYRAFT_DB_TLS_TRUST_STORE_FILE`, Keycloak's `KC_DB_TLS_TRUST_STORE_FILE`.
+        ca_file: Option<String> = "DB_TLS_TRUST_STORE_FILE" / "KC_DB_TLS_TRUST_STORE_FILE", "";
 
         /// Database user.
         ///
@@ -90,7 +111,23 @@ pub(crate) enum Kind {
     Postgres,
     /// One file, for one node.
     Sqlite,
+    /// An SQLite file that is removed on exit.
+    Temporary,
 }
+
+/// Keycloak's `db-tls-mode`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TlsMode {
+    /// The JDBC driver's default, `sslmode=prefer`.
+    Disabled,
+    /// `sslmode=verify-full`.
+    VerifyServer,
+}
+
+choices!(TlsMode, "disabled or verify-server": "disabled" => Disabled, "verify-server" => VerifyServer);
+
+/// The line that allows a database without TLS.
+pub(crate) const ALLOW_PLAIN: &str = "KC_DB_TLS_MODE: disabled  # if the database has no TLS, as in the stock postgres image, and its network is private";
 
 impl Setting for Kind {
     const EXPECTS: &'static str =
@@ -100,6 +137,7 @@ impl Setting for Kind {
         match text {
             "postgres" | "postgresql" | "cockroachdb" | "cockroach" => Some(Self::Postgres),
             "sqlite" | "dev-file" => Some(Self::Sqlite),
+            "dev-mem" => Some(Self::Temporary),
             _ => None,
         }
     }
@@ -108,6 +146,7 @@ impl Setting for Kind {
         match self {
             Self::Postgres => "postgres",
             Self::Sqlite => "sqlite",
+            Self::Temporary => "dev-mem",
         }
         .to_owned()
     }
@@ -129,6 +168,8 @@ pub(crate) struct Resolved {
     pub target: Target,
     /// Names of parameters that are not used.
     pub unused: Vec<String>,
+    /// The host, if its certificate is verified only because no TLS setting says otherwise.
+    pub verified_by_default: Option<String>,
 }
 
 impl Database {
@@ -137,21 +178,16 @@ impl Database {
     /// # Errors
     /// What is wrong with them.
     pub(crate) fn resolve(&self, data_dir: &Path) -> Result<Resolved, Problem> {
-        let file = |path: PathBuf| Resolved { target: Target::Sqlite(path), unused: Vec::new() };
-        let resolved = match (&self.url, &self.host) {
-            (Some(_), Some(_)) => {
-                let what = "db.url and db.host both say where the database is";
-                return Err(Problem::new("db.url", what, "Keep one of the two."));
-            }
-            (Some(url), None) => match sqlite_path(url.expose()) {
+        let file =
+            |path| Resolved { target: Target::Sqlite(path), unused: Vec::new(), verified_by_default: None };
+        let resolved = match (self.used_url(), self.used_host()) {
+            (Some(url), _) => match sqlite_path(url) {
                 Some(path) => file(path),
-                None => self.postgres(url.expose())?,
+                None => self.postgres(url)?,
             },
             (None, Some(host)) => self.postgres(&self.url_of_parts(host))?,
-            (None, None) if self.kind == Some(Kind::Postgres) => {
-                let remedy =
-                    "Set KEYRAFT_DB_URL=postgres://user@host/database (or KC_DB_URL, or KC_DB_URL_HOST).";
-                return Err(Problem::new("db.url", "is not set, and db.kind is postgres", remedy));
+            (None, None) if self.kind == Some(Kind::Postgres) && self.url.is_none() => {
+                self.postgres(&self.url_of_parts("localhost"))?
             }
             (None, None) => file(data_dir.join("keyraft.db")),
         };
@@ -160,6 +196,7 @@ impl Database {
             Target::Postgres(_) => Kind::Postgres,
         };
         match self.kind {
+            Some(Kind::Temporary) if self.used_url().is_none() => Ok(resolved),
             Some(said) if said != kind => {
                 let what = format!("is {}, but the address is one of {}", said.text(), kind.text());
                 Err(Problem::new("db.kind", what, "Correct one of the two, or leave db.kind away."))
@@ -168,10 +205,21 @@ impl Database {
         }
     }
 
+    /// `db.url`, unless it names H2, Keycloak's embedded database.
+    pub(super) fn used_url(&self) -> Option<&str> {
+        self.url.as_ref().map(Secret::expose).filter(|url| !url.starts_with("jdbc:h2:"))
+    }
+
+    /// `db.host`, unless there is a URL or the database is embedded.
+    pub(super) fn used_host(&self) -> Option<&str> {
+        self.host
+            .as_deref()
+            .filter(|_| self.url.is_none() && matches!(self.kind, None | Some(Kind::Postgres)))
+    }
+
     fn url_of_parts(&self, host: &str) -> String {
         // An IPv6 address needs brackets in a URL.
-        let host =
-            if host.contains(':') && !host.starts_with('[') { format!("[{host}]") } else { host.to_owned() };
+        let host = if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]") } else { host.to_owned() };
         format!("postgres://{host}:{}/{}", self.port, self.name)
     }
 
@@ -197,11 +245,19 @@ impl Database {
         if let Some(schema) = &self.schema {
             url.query_pairs_mut().append_pair("options", &format!("-csearch_path={schema}"));
         }
-        if !url.query_pairs().any(|(name, _)| name == "sslmode") {
-            let mode = if is_local(&url) { "prefer" } else { "verify-full" };
-            url.query_pairs_mut().append_pair("sslmode", mode);
+        let has = |url: &Url, wanted: &str| url.query_pairs().any(|(name, _)| name == wanted);
+        if let Some(file) = self.ca_file.as_ref().filter(|_| !has(&url, "sslrootcert")) {
+            url.query_pairs_mut().append_pair("sslrootcert", file);
         }
-        Ok(Resolved { target: Target::Postgres(Secret::new(String::from(url))), unused })
+        let mut verified_by_default = None;
+        if !has(&url, "sslmode") {
+            let is_verified = self.tls_mode.map_or(!is_local(&url), |mode| mode == TlsMode::VerifyServer);
+            if is_verified && self.tls_mode.is_none() && !has(&url, "sslrootcert") {
+                verified_by_default = url.host_str().map(str::to_owned);
+            }
+            url.query_pairs_mut().append_pair("sslmode", if is_verified { "verify-full" } else { "prefer" });
+        }
+        Ok(Resolved { target: Target::Postgres(Secret::new(String::from(url))), unused, verified_by_default })
     }
 }
 
@@ -276,8 +332,35 @@ mod tests {
 
     #[test]
     fn what_contradicts_itself_is_refused() {
-        assert!(resolve(&[("KC_DB", "postgres")]).is_err());
         assert!(resolve(&[("KC_DB", "dev-file"), ("KC_DB_URL", "jdbc:postgresql://db/k")]).is_err());
-        assert!(resolve(&[("KC_DB_URL_HOST", "db"), ("KC_DB_URL", "jdbc:postgresql://db/k")]).is_err());
+        assert!(resolve(&[("KC_DB", "dev-mem"), ("KC_DB_URL", "sqlite:kept.db")]).is_err());
+        assert!(resolve(&[("KC_DB", "postgres"), ("KC_DB_URL", "jdbc:h2:mem:k")]).is_err());
+    }
+
+    #[test]
+    fn database_options_have_keycloaks_defaults_and_precedence() {
+        let host = ("KC_DB_URL_HOST", "db");
+        for (environment, expected) in [
+            (&[("KC_DB", "postgres")][..], "postgres://localhost:5432/keycloak?sslmode=prefer"),
+            (&[host, ("KC_DB_URL", "jdbc:postgresql://other/k")], "postgres://other/k?sslmode=verify-full"),
+            (&[host, ("KC_DB_TLS_MODE", "disabled")], "postgres://db:5432/keycloak?sslmode=prefer"),
+            (
+                &[("KC_DB_URL", "jdbc:aws-wrapper:postgresql://db/k?ssl=false")],
+                "postgres://db/k?sslmode=prefer",
+            ),
+            (
+                &[
+                    ("KC_DB", "postgres"),
+                    ("KC_DB_TLS_MODE", "verify-server"),
+                    ("KC_DB_TLS_TRUST_STORE_FILE", "ca"),
+                ],
+                "postgres://localhost:5432/keycloak?sslrootcert=ca&sslmode=verify-full",
+            ),
+        ] {
+            assert_eq!(url(environment), expected);
+        }
+        for embedded in [&[("KC_DB", "dev-file"), host][..], &[("KC_DB_URL", "jdbc:h2:mem:k")]] {
+            assert!(matches!(resolve(embedded).expect("resolves").target, Target::Sqlite(_)));
+        }
     }
 }

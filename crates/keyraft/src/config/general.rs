@@ -19,6 +19,20 @@ section! {
         /// Default `data`. Env `KEYRAFT_DATA_DIR`.
         data_dir: PathBuf = "DATA_DIR", "data";
 
+        /// Folder that stands for Keycloak's installation, such as `/opt/keycloak`. The container image sets it.
+        ///
+        /// `conf/keycloak.conf`, `conf/truststores`, `data/import` and `data/password-blacklists` are read from it
+        /// where they exist. Nothing is written there.
+        ///
+        /// No default. Env `KEYRAFT_KEYCLOAK_HOME`.
+        keycloak_home: Option<PathBuf> = "KEYCLOAK_HOME", "";
+
+        /// Folder with the realm files for `--import-realm`.
+        ///
+        /// Default: `import` in `data_dir` or, if that does not exist, `data/import` in `keycloak_home`. Env
+        /// `KEYRAFT_IMPORT_DIR`.
+        import_dir: Option<PathBuf> = "IMPORT_DIR", "";
+
         /// Key that protects private keys and secrets in the database: 32 random bytes in base64 or hex.
         ///
         /// To rotate it, list several keys separated by commas or newlines: the first encrypts, all decrypt.
@@ -50,5 +64,19 @@ section! {
         ///
         /// Default `false`. Env `KEYRAFT_IMPORT_LITERALLY`.
         import_literally: bool = "IMPORT_LITERALLY", "false";
+    }
+}
+
+impl General {
+    /// The folder with the realm files for `--import-realm`.
+    pub(crate) fn import_folder(&self) -> PathBuf {
+        self.import_dir.clone().unwrap_or_else(|| self.input_folder("import"))
+    }
+
+    /// A folder that the operator fills: the one in the data folder, unless only Keycloak's exists.
+    pub(super) fn input_folder(&self, name: &str) -> PathBuf {
+        let own = self.data_dir.join(name);
+        let keycloaks = self.keycloak_home.as_ref().map(|home| home.join("data").join(name));
+        keycloaks.filter(|folder| folder.exists() && !own.exists()).unwrap_or(own)
     }
 }

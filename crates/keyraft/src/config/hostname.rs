@@ -1,21 +1,19 @@
 //! What the world calls this server.
 
-use keyraft_web::hostname::IpRange;
 use url::Url;
 
 use super::{Config, Mode, proxy::ProxyHeaders, section::section, setting::Setting};
 
 section! {
-    /// The public URL of the server. Token issuers and links in pages and emails are built from it. Only
-    /// `start-dev` takes them from the request.
+    /// The public URL of the server. Token issuers and links in pages and emails are built from it.
     pub Hostname in "hostname" {
         /// Public base URL, such as `https://sso.example.com`, or a bare host name.
         ///
         /// Include the path if a proxy serves Keyraft under one. With a bare host name, `start` uses HTTPS on
-        /// port 443 behind a proxy and otherwise the node's own scheme and port; `start-dev` uses the scheme
-        /// and port of the request, as Keycloak does.
+        /// port 443 behind a proxy and otherwise the node's own scheme and port. With `start-dev` or
+        /// without `hostname.strict`, the scheme, port and path prefix are those of the request, as in Keycloak.
         ///
-        /// Required by `start`, because trusting the `Host` header would let a request choose the issuer.
+        /// Required unless `hostname.strict` is off, because trusting the `Host` header would let a request choose the issuer.
         /// With a wrong value, logins redirect to the wrong URL and clients reject the issuer.
         ///
         /// No default. Env `KEYRAFT_HOSTNAME`, Keycloak's `KC_HOSTNAME`.
@@ -31,7 +29,8 @@ section! {
 
         /// Require `hostname.url` to be set.
         ///
-        /// It matters only for `start-dev`: `start` always requires `hostname.url`.
+        /// With `false`, the request chooses the issuer and the links in emails, and `start` warns. That is safe
+        /// only behind a proxy that overwrites the `Host` and forwarding headers.
         ///
         /// Default `true` (`start-dev`: `false`). Env `KEYRAFT_HOSTNAME_STRICT`, Keycloak's
         /// `KC_HOSTNAME_STRICT`.
@@ -81,7 +80,7 @@ impl Setting for PublicUrl {
 }
 
 impl Config {
-    /// The public base URL without a final slash, or `None` when requests decide (`start-dev` without a name).
+    /// The public base URL without a final slash, or `None` when requests decide.
     pub(crate) fn public_url(&self) -> Option<String> {
         let url = self.frontend()?;
         let path = if url.path() == "/" { self.http.relative_path.as_str() } else { "" };
@@ -95,16 +94,11 @@ impl Config {
             Some(ProxyHeaders::XForwarded) => keyraft_web::ProxyHeaders::XForwarded,
             Some(ProxyHeaders::Forwarded) => keyraft_web::ProxyHeaders::Forwarded,
         };
-        let follow_host = self.mode == Mode::Dev;
+        let follow_host = self.mode == Mode::Dev || !self.hostname.strict;
         let host = match &self.hostname.url {
             Some(PublicUrl::Host(name)) if follow_host => Some(name.clone()),
             _ => None,
         };
-        let mut trusted: Vec<_> = self.proxy.trusted_addresses.iter().map(|network| network.range).collect();
-        if follow_host && trusted.is_empty() {
-            // As Keycloak; `start` refuses to.
-            trusted.push(IpRange::EVERYBODY);
-        }
         keyraft_web::Hostname {
             frontend: self.frontend().filter(|_| host.is_none()),
             host,
@@ -112,7 +106,7 @@ impl Config {
             follow_host,
             backchannel_dynamic: self.hostname.backchannel_dynamic,
             proxy_headers,
-            trusted,
+            trusted: self.proxy.trusted(self.mode),
             relative_path: self.http.relative_path.as_str().to_owned(),
         }
     }
@@ -124,7 +118,7 @@ impl Config {
             PublicUrl::Full(url) => return Some(url.clone()),
             PublicUrl::Host(host) => host,
         };
-        let (scheme, port) = if self.proxy.headers.is_some() {
+        let (scheme, port) = if self.proxy.is_on() {
             ("https", 443)
         } else if self.https.is_on() {
             ("https", self.https.port)

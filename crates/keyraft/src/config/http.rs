@@ -3,11 +3,12 @@
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use super::{section::section, setting::Setting};
+use crate::tls::Tls;
 
 section! {
     /// The HTTP listener and graceful shutdown.
     pub Http in "http" {
-        /// IP address to listen on, for HTTP and HTTPS.
+        /// IP address or host name to listen on, for HTTP and HTTPS.
         ///
         /// `0.0.0.0` means all IPv4 interfaces. Startup fails if the machine does not have the address.
         ///
@@ -21,8 +22,8 @@ section! {
 
         /// Serve plain HTTP.
         ///
-        /// `start` allows it only behind a proxy (`proxy.headers` is set) or on a loopback `http.host`,
-        /// because passwords would otherwise cross the network unencrypted.
+        /// Use it behind a proxy that terminates TLS or on a loopback `http.host`. Otherwise passwords cross the
+        /// network unencrypted, and `start` warns.
         ///
         /// Default `false` (`start-dev`: `true`). Env `KEYRAFT_HTTP_ENABLED`, Keycloak's `KC_HTTP_ENABLED`.
         enabled: bool = "HTTP_ENABLED" / "KC_HTTP_ENABLED", "false" dev "true";
@@ -33,6 +34,15 @@ section! {
         ///
         /// Default `/`. Env `KEYRAFT_HTTP_RELATIVE_PATH`, Keycloak's `KC_HTTP_RELATIVE_PATH`.
         relative_path: RelativePath = "HTTP_RELATIVE_PATH" / "KC_HTTP_RELATIVE_PATH", "/";
+
+        /// Serve paths that contain `//`, `.`, `..` or `;` in their normal form instead of rejecting them.
+        ///
+        /// Such paths can bypass a proxy's rules, for example one that blocks `/admin`.
+        ///
+        /// Default `false`. Env `KEYRAFT_HTTP_ACCEPT_NON_NORMALIZED_PATHS`, Keycloak's
+        /// `KC_HTTP_ACCEPT_NON_NORMALIZED_PATHS`.
+        accept_non_normalized_paths: bool =
+            "HTTP_ACCEPT_NON_NORMALIZED_PATHS" / "KC_HTTP_ACCEPT_NON_NORMALIZED_PATHS", "false";
 
         /// Maximum number of open connections. Further connections wait to be accepted.
         ///
@@ -98,13 +108,35 @@ section! {
         /// No default. Env `KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE`, Keycloak's `KC_HTTPS_CERTIFICATE_KEY_FILE`.
         certificate_key_file: Option<PathBuf> =
             "HTTPS_CERTIFICATE_KEY_FILE" / "KC_HTTPS_CERTIFICATE_KEY_FILE", "";
+
+        /// Comma-separated TLS versions to accept. Versions before 1.2 are never accepted.
+        ///
+        /// Default `TLSv1.3,TLSv1.2`. Env `KEYRAFT_HTTPS_PROTOCOLS`, Keycloak's `KC_HTTPS_PROTOCOLS`.
+        protocols: Vec<String> = "HTTPS_PROTOCOLS" / "KC_HTTPS_PROTOCOLS", "TLSv1.3,TLSv1.2";
+
+        /// Comma-separated IANA names of the cipher suites to accept, such as `TLS_AES_256_GCM_SHA384`.
+        ///
+        /// Only AES-GCM and ChaCha20-Poly1305 with ephemeral key exchange are available; other names are skipped.
+        ///
+        /// Default: all available. Env `KEYRAFT_HTTPS_CIPHER_SUITES`, Keycloak's `KC_HTTPS_CIPHER_SUITES`.
+        cipher_suites: Vec<String> = "HTTPS_CIPHER_SUITES" / "KC_HTTPS_CIPHER_SUITES", "";
     }
 }
 
 impl Https {
     /// Whether this node speaks TLS itself.
     pub(crate) fn is_on(&self) -> bool {
-        self.certificate_file.is_some() && self.certificate_key_file.is_some()
+        self.tls().is_some()
+    }
+
+    /// The TLS settings of the HTTPS port, if it is on.
+    pub(crate) fn tls(&self) -> Option<Tls<'_>> {
+        Some(Tls {
+            certificate: self.certificate_file.as_ref()?,
+            key: self.certificate_key_file.as_ref()?,
+            protocols: &self.protocols,
+            cipher_suites: &self.cipher_suites,
+        })
     }
 }
 
@@ -120,17 +152,16 @@ impl RelativePath {
 }
 
 impl Setting for RelativePath {
-    const EXPECTS: &'static str = "a path that begins with /, such as /auth";
+    const EXPECTS: &'static str = "a path such as /auth";
 
     fn parse(text: &str) -> Option<Self> {
-        let path = text.trim_end_matches('/');
+        let path = text.strip_prefix('/').unwrap_or(text).trim_end_matches('/');
         let plain = |c: char| c.is_ascii_alphanumeric() || "-._~".contains(c);
         let good = |part: &str| !part.is_empty() && part.chars().all(plain) && !part.starts_with('.');
-        match path.strip_prefix('/') {
-            None if path.is_empty() && !text.is_empty() => Some(Self::default()),
-            Some(parts) if parts.split('/').all(good) => Some(Self(path.to_owned())),
-            _ => None,
+        if path.is_empty() {
+            return Some(Self::default());
         }
+        path.split('/').all(good).then(|| Self(format!("/{path}")))
     }
 
     fn text(&self) -> String {
@@ -146,7 +177,8 @@ mod tests {
     fn a_relative_path_loses_its_last_slash_and_holds_no_tricks() {
         assert_eq!(RelativePath::parse("/auth/").map(|path| path.0).as_deref(), Some("/auth"));
         assert_eq!(RelativePath::parse("/").map(|path| path.0).as_deref(), Some(""));
-        for bad in ["auth", "/a//b", "/../etc", "/a?b", "/{x}"] {
+        assert_eq!(RelativePath::parse("auth").map(|path| path.0).as_deref(), Some("/auth"));
+        for bad in ["//auth", "/a//b", "/../etc", "/a?b", "/{x}"] {
             assert_eq!(RelativePath::parse(bad), None, "{bad}");
         }
     }

@@ -16,7 +16,7 @@ const SAME: [&str; 8] =
 /// A sentence that says what cannot be read; it never repeats the address, which may hold a password.
 pub(crate) fn postgres_url(text: &str) -> Result<(Url, Vec<String>), String> {
     let jdbc = text.strip_prefix("jdbc:");
-    let address = jdbc.unwrap_or(text);
+    let address = jdbc.map_or(text, |address| address.trim_start_matches("aws-wrapper:"));
     let rest = address
         .strip_prefix("postgresql:")
         .or_else(|| address.strip_prefix("postgres:"))
@@ -49,8 +49,8 @@ fn translate(parameters: &[(String, String)], url: &mut Url) -> Result<Vec<Strin
             "ApplicationName" => append(url, "application_name", value),
             "currentSchema" => append(url, "options", &format!("-csearch_path={value}")),
             // The driver's `ssl=true` verifies certificate and name; a mode beside it decides.
-            "ssl" if value != "false" && !parameters.iter().any(|(name, _)| name == "sslmode") => {
-                append(url, "sslmode", "verify-full");
+            "ssl" if !parameters.iter().any(|(name, _)| name == "sslmode") => {
+                append(url, "sslmode", if value == "false" { "prefer" } else { "verify-full" });
             }
             "ssl" => {}
             name if SAME.contains(&name) => append(url, name, value),

@@ -1,234 +1,39 @@
-//! Options of Keycloak that mean nothing here, so that their names are not taken for slips of the pen.
+//! Keycloak's options: their spellings, and what happens to those that no setting reads.
+//!
+//! An option that has a setting sets it ([`layers`]). Any other is named in one warning ([`ignored`]), unless running
+//! without it would be less secure than the operator asked for ([`unsupported`]).
 
-/// Names without `KC_`, sorted. Those of older versions are among them: old manifests carry them.
-const UNUSED: [&str; 183] = [
-    "CACHE",
-    "CACHE_CONFIG_FILE",
-    "CACHE_CONFIG_MUTATE",
-    "CACHE_EMBEDDED_AUTHORIZATION_MAX_COUNT",
-    "CACHE_EMBEDDED_CLIENT_SESSIONS_MAX_COUNT",
-    "CACHE_EMBEDDED_CRL_MAX_COUNT",
-    "CACHE_EMBEDDED_KEYS_MAX_COUNT",
-    "CACHE_EMBEDDED_MTLS_ENABLED",
-    "CACHE_EMBEDDED_MTLS_KEY_STORE_FILE",
-    "CACHE_EMBEDDED_MTLS_KEY_STORE_PASSWORD",
-    "CACHE_EMBEDDED_MTLS_ROTATION_INTERVAL_DAYS",
-    "CACHE_EMBEDDED_MTLS_TRUST_STORE_FILE",
-    "CACHE_EMBEDDED_MTLS_TRUST_STORE_PASSWORD",
-    "CACHE_EMBEDDED_NETWORK_BIND_ADDRESS",
-    "CACHE_EMBEDDED_NETWORK_BIND_PORT",
-    "CACHE_EMBEDDED_NETWORK_EXTERNAL_ADDRESS",
-    "CACHE_EMBEDDED_NETWORK_EXTERNAL_PORT",
-    "CACHE_EMBEDDED_OFFLINE_CLIENT_SESSIONS_MAX_COUNT",
-    "CACHE_EMBEDDED_OFFLINE_SESSIONS_MAX_COUNT",
-    "CACHE_EMBEDDED_REALMS_MAX_COUNT",
-    "CACHE_EMBEDDED_SESSIONS_MAX_COUNT",
-    "CACHE_EMBEDDED_USERS_MAX_COUNT",
-    "CACHE_METRICS_HISTOGRAMS_ENABLED",
-    "CACHE_REMOTE_BACKUP_SITES",
-    "CACHE_REMOTE_HOST",
-    "CACHE_REMOTE_PASSWORD",
-    "CACHE_REMOTE_PORT",
-    "CACHE_REMOTE_TLS_ENABLED",
-    "CACHE_REMOTE_USERNAME",
-    "CACHE_STACK",
-    "CONFIG_KEYSTORE",
-    "CONFIG_KEYSTORE_PASSWORD",
-    "CONFIG_KEYSTORE_TYPE",
-    "DB_CONNECT_TIMEOUT",
-    "DB_DEBUG_JPQL",
-    "DB_DRIVER",
-    "DB_LOG_SLOW_QUERIES_THRESHOLD",
-    "DB_MTLS_KEY_STORE_FILE",
-    "DB_MTLS_KEY_STORE_PASSWORD",
-    "DB_MTLS_KEY_STORE_TYPE",
-    "DB_POOL_INITIAL_SIZE",
-    "DB_POOL_MAX_LIFETIME",
-    "DB_POOL_MIN_SIZE",
-    "DB_TLS_MODE",
-    "DB_TLS_TRUST_STORE_FILE",
-    "DB_TLS_TRUST_STORE_PASSWORD",
-    "DB_TLS_TRUST_STORE_TYPE",
-    "EVENT_METRICS_USER_ENABLED",
-    "EVENT_METRICS_USER_EVENTS",
-    "EVENT_METRICS_USER_TAGS",
-    "FEATURES",
-    "FEATURES_DISABLED",
-    "FIPS_MODE",
-    "HOSTNAME_ADMIN_URL",
-    "HOSTNAME_DEBUG",
-    "HOSTNAME_PATH",
-    "HOSTNAME_PORT",
-    "HOSTNAME_STRICT_BACKCHANNEL",
-    "HOSTNAME_STRICT_HTTPS",
-    "HOSTNAME_URL",
-    "HTTPS_CERTIFICATES_RELOAD_PERIOD",
-    "HTTPS_CIPHER_SUITES",
-    "HTTPS_CLIENT_AUTH",
-    "HTTPS_KEY_STORE_FILE",
-    "HTTPS_KEY_STORE_PASSWORD",
-    "HTTPS_KEY_STORE_TYPE",
-    "HTTPS_MANAGEMENT_CERTIFICATES_RELOAD_PERIOD",
-    "HTTPS_MANAGEMENT_CERTIFICATE_FILE",
-    "HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE",
-    "HTTPS_MANAGEMENT_CIPHER_SUITES",
-    "HTTPS_MANAGEMENT_CLIENT_AUTH",
-    "HTTPS_MANAGEMENT_KEY_STORE_FILE",
-    "HTTPS_MANAGEMENT_KEY_STORE_PASSWORD",
-    "HTTPS_MANAGEMENT_KEY_STORE_TYPE",
-    "HTTPS_MANAGEMENT_PROTOCOLS",
-    "HTTPS_MANAGEMENT_TRUST_STORE_FILE",
-    "HTTPS_MANAGEMENT_TRUST_STORE_PASSWORD",
-    "HTTPS_MANAGEMENT_TRUST_STORE_TYPE",
-    "HTTPS_PROTOCOLS",
-    "HTTPS_PROVIDER",
-    "HTTPS_TRUST_STORE_FILE",
-    "HTTPS_TRUST_STORE_PASSWORD",
-    "HTTPS_TRUST_STORE_TYPE",
-    "HTTP_ACCEPT_NON_NORMALIZED_PATHS",
-    "HTTP_ACCESS_LOG_ENABLED",
-    "HTTP_ACCESS_LOG_EXCLUDE",
-    "HTTP_ACCESS_LOG_FILE_ENABLED",
-    "HTTP_ACCESS_LOG_FILE_NAME",
-    "HTTP_ACCESS_LOG_FILE_ROTATE",
-    "HTTP_ACCESS_LOG_FILE_SUFFIX",
-    "HTTP_ACCESS_LOG_MASKED_COOKIES",
-    "HTTP_ACCESS_LOG_MASKED_HEADERS",
-    "HTTP_ACCESS_LOG_PATTERN",
-    "HTTP_MANAGEMENT_HEALTH_ENABLED",
-    "HTTP_MANAGEMENT_RELATIVE_PATH",
-    "HTTP_MANAGEMENT_SCHEME",
-    "HTTP_MAX_QUEUED_REQUESTS",
-    "HTTP_METRICS_HISTOGRAMS_ENABLED",
-    "HTTP_METRICS_SLOS",
-    "HTTP_POOL_MAX_THREADS",
-    "LEGACY_OBSERVABILITY_INTERFACE",
-    "LOG",
-    "LOG_ASYNC",
-    "LOG_CONSOLE_ASYNC",
-    "LOG_CONSOLE_ASYNC_QUEUE_LENGTH",
-    "LOG_CONSOLE_COLOR",
-    "LOG_CONSOLE_FORMAT",
-    "LOG_CONSOLE_INCLUDE_MDC",
-    "LOG_CONSOLE_INCLUDE_TRACE",
-    "LOG_CONSOLE_JSON_FORMAT",
-    "LOG_CONSOLE_LEVEL",
-    "LOG_FILE",
-    "LOG_FILE_ASYNC",
-    "LOG_FILE_ASYNC_QUEUE_LENGTH",
-    "LOG_FILE_FORMAT",
-    "LOG_FILE_INCLUDE_MDC",
-    "LOG_FILE_INCLUDE_TRACE",
-    "LOG_FILE_JSON_FORMAT",
-    "LOG_FILE_LEVEL",
-    "LOG_FILE_OUTPUT",
-    "LOG_FILE_ROTATION_ENABLED",
-    "LOG_FILE_ROTATION_FILE_SUFFIX",
-    "LOG_FILE_ROTATION_MAX_BACKUP_INDEX",
-    "LOG_FILE_ROTATION_MAX_FILE_SIZE",
-    "LOG_FILE_ROTATION_ROTATE_ON_BOOT",
-    "LOG_MDC_ENABLED",
-    "LOG_MDC_KEYS",
-    "LOG_SERVICE_ENVIRONMENT",
-    "LOG_SERVICE_NAME",
-    "LOG_SYSLOG_APP_NAME",
-    "LOG_SYSLOG_ASYNC",
-    "LOG_SYSLOG_ASYNC_QUEUE_LENGTH",
-    "LOG_SYSLOG_COUNTING_FRAMING",
-    "LOG_SYSLOG_ENDPOINT",
-    "LOG_SYSLOG_FORMAT",
-    "LOG_SYSLOG_INCLUDE_MDC",
-    "LOG_SYSLOG_INCLUDE_TRACE",
-    "LOG_SYSLOG_JSON_FORMAT",
-    "LOG_SYSLOG_LEVEL",
-    "LOG_SYSLOG_MAX_LENGTH",
-    "LOG_SYSLOG_OUTPUT",
-    "LOG_SYSLOG_PROTOCOL",
-    "LOG_SYSLOG_TYPE",
-    "METRICS_STATISTICS_ENABLED",
-    "OPENAPI_ENABLED",
-    "OPENAPI_UI_ENABLED",
-    "PROXY",
-    "PROXY_PROTOCOL_ENABLED",
-    "SERVER_ASYNC_BOOTSTRAP",
-    "STORAGE",
-    "TELEMETRY_ENDPOINT",
-    "TELEMETRY_LOGS_ENABLED",
-    "TELEMETRY_LOGS_ENDPOINT",
-    "TELEMETRY_LOGS_LEVEL",
-    "TELEMETRY_LOGS_PROTOCOL",
-    "TELEMETRY_METRICS_ENABLED",
-    "TELEMETRY_METRICS_ENDPOINT",
-    "TELEMETRY_METRICS_INTERVAL",
-    "TELEMETRY_METRICS_PROTOCOL",
-    "TELEMETRY_PROTOCOL",
-    "TELEMETRY_RESOURCE_ATTRIBUTES",
-    "TELEMETRY_SERVICE_NAME",
-    "TLS_HOSTNAME_VERIFIER",
-    "TRACING_COMPRESSION",
-    "TRACING_ENABLED",
-    "TRACING_ENDPOINT",
-    "TRACING_INFINISPAN_ENABLED",
-    "TRACING_JDBC_ENABLED",
-    "TRACING_PROTOCOL",
-    "TRACING_RESOURCE_ATTRIBUTES",
-    "TRACING_SAMPLER_RATIO",
-    "TRACING_SAMPLER_TYPE",
-    "TRACING_SERVICE_NAME",
-    "TRANSACTION_DEFAULT_TIMEOUT",
-    "TRANSACTION_SETUP_TIMEOUT",
-    "TRANSACTION_XA_ENABLED",
-    "TRUSTSTORE_KUBERNETES_ENABLED",
-    "TRUSTSTORE_PATHS",
-    "VAULT",
-    "VAULT_DIR",
-    "VAULT_FILE",
-    "VAULT_PASS",
-    "VAULT_TYPE",
-];
+mod expression;
+pub(super) mod features;
+pub(super) mod home;
+pub(super) mod ignored;
+pub(super) mod layers;
+mod properties;
+pub(super) mod unsupported;
 
-/// Options that need a word of their own, because what they did is done otherwise here.
-const ADVICE: [(&str, &str); 9] = [
-    ("CACHE", "sessions live in this server's own log"),
-    ("CACHE_STACK", "sessions live in this server's own log"),
-    ("FEATURES", "what is built in is on; discovery lists it"),
-    ("HOSTNAME_PATH", "put the path into KC_HOSTNAME"),
-    ("HOSTNAME_PORT", "put the port into KC_HOSTNAME"),
-    ("HOSTNAME_URL", "it is KC_HOSTNAME since Keycloak 25"),
-    ("HOSTNAME_ADMIN_URL", "it is KC_HOSTNAME_ADMIN since Keycloak 25"),
-    ("PROXY", "it is KC_PROXY_HEADERS since Keycloak 24"),
-    ("LOG_FILE", "logs go to standard error"),
-];
+use super::sources::fields;
 
-/// Whether Keycloak has, or had, an option of this environment name that no setting reads.
-pub(crate) fn is_option(name: &str) -> bool {
-    let Some(option) = name.strip_prefix("KC_") else { return false };
-    let families = ["SPI_", "FEATURE_", "LOG_LEVEL_", "DB_KIND_", "DB_URL_FULL_", "TELEMETRY_HEADER_"];
-    let is_used = || super::sources::fields().any(|field| field.keycloak.contains(&name));
-    UNUSED.binary_search(&option).is_ok()
-        || (families.iter().any(|family| option.starts_with(family)) && !is_used())
+/// The options that no setting reads, those of older versions included. A final `*` stands for any text.
+const UNUSED: &str = include_str!("keycloak/unused.txt");
+
+/// The variable of an option: `KC_HTTP_PORT` for `http-port`. All spellings are compared in this form.
+pub(super) fn variable_of(option: &str) -> String {
+    format!("KC_{}", upper_snake_case(option))
 }
 
-/// The sentence that says why `name` counts for nothing.
-pub(crate) fn why_unused(name: &str) -> String {
-    let option = name.strip_prefix("KC_").unwrap_or(name);
-    match ADVICE.iter().find(|(known, _)| *known == option) {
-        Some((_, advice)) => format!("{name} is not used: {advice}"),
-        None if is_option(name) => format!("{name} is not used: this server has nothing that it would set"),
-        None => format!("{name} is not used: it is no setting known here"),
-    }
+fn upper_snake_case(name: &str) -> String {
+    name.chars()
+        .map(|letter| if letter.is_ascii_alphanumeric() { letter.to_ascii_uppercase() } else { '_' })
+        .collect()
+}
+
+/// Whether Keycloak has or had an option of this name, such as `http-port`.
+pub(crate) fn is_option(option: &str) -> bool {
+    let variable = variable_of(option);
+    let matches =
+        |known: &str| known.strip_suffix('*').map_or(known == option, |family| option.starts_with(family));
+    UNUSED.lines().any(matches) || fields().any(|field| field.keycloak.contains(&variable.as_str()))
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_names_are_sorted_and_none_of_them_counts_elsewhere() {
-        assert!(UNUSED.is_sorted());
-        let used = crate::config::sources::fields().flat_map(|field| field.keycloak);
-        for name in used {
-            assert!(!is_option(name), "{name}");
-        }
-    }
-}
+mod tests;

@@ -39,7 +39,7 @@ impl Setting for LogLevels {
 
     fn parse(text: &str) -> Option<Self> {
         let mut levels = Self { root: LevelFilter::INFO, targets: Vec::new() };
-        for part in text.split(',').map(str::trim) {
+        for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
             match part.rsplit_once([':', '=']) {
                 None => levels.root = level(part)?,
                 Some((target, text)) if !target.is_empty() => {

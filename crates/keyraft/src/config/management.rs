@@ -1,13 +1,14 @@
 //! The port for probes and metrics.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, path::PathBuf};
 
-use super::section::section;
+use super::{Config, http::RelativePath, section::section, setting::choices};
+use crate::tls::Tls;
 
 section! {
-    /// A separate plain HTTP listener for health probes and metrics.
+    /// A separate listener for health probes and metrics.
     pub Management in "management" {
-        /// IP address of the management listener.
+        /// IP address or host name of the management listener.
         ///
         /// It has no authentication, so do not expose it to the internet.
         ///
@@ -31,12 +32,128 @@ section! {
         ///
         /// Default `true`. Env `KEYRAFT_METRICS_ENABLED`, Keycloak's `KC_METRICS_ENABLED`.
         metrics_enabled: bool = "METRICS_ENABLED" / "KC_METRICS_ENABLED", "true";
+
+        /// Path prefix on the management port. Its endpoints are also served without the prefix.
+        ///
+        /// Default: same as `http.relative_path`. Env `KEYRAFT_HTTP_MANAGEMENT_RELATIVE_PATH`, Keycloak's
+        /// `KC_HTTP_MANAGEMENT_RELATIVE_PATH`.
+        relative_path: Option<RelativePath> =
+            "HTTP_MANAGEMENT_RELATIVE_PATH" / "KC_HTTP_MANAGEMENT_RELATIVE_PATH", "";
+
+        /// Serve `/health` on the management port. With `false` it moves to the main ports, below
+        /// `http.relative_path`.
+        ///
+        /// Default `true`. Env `KEYRAFT_HTTP_MANAGEMENT_HEALTH_ENABLED`, Keycloak's
+        /// `KC_HTTP_MANAGEMENT_HEALTH_ENABLED`.
+        serves_health: bool = "HTTP_MANAGEMENT_HEALTH_ENABLED" / "KC_HTTP_MANAGEMENT_HEALTH_ENABLED", "true";
+
+        /// Serve `/health` and `/metrics` on the main ports, and open no management port.
+        ///
+        /// Block `/metrics` at the proxy: it has no authentication.
+        ///
+        /// Default `false`. Env `KEYRAFT_LEGACY_OBSERVABILITY_INTERFACE`, Keycloak's
+        /// `KC_LEGACY_OBSERVABILITY_INTERFACE`.
+        on_main_ports: bool = "LEGACY_OBSERVABILITY_INTERFACE" / "KC_LEGACY_OBSERVABILITY_INTERFACE", "false";
+
+        /// Protocol of the management port: `http`, or `inherited` for HTTPS whenever a certificate is set.
+        ///
+        /// Default: HTTPS with `management.certificate_file`, both with only `https.certificate_file`, otherwise
+        /// HTTP. Env `KEYRAFT_HTTP_MANAGEMENT_SCHEME`, Keycloak's `KC_HTTP_MANAGEMENT_SCHEME`.
+        scheme: Option<Scheme> = "HTTP_MANAGEMENT_SCHEME" / "KC_HTTP_MANAGEMENT_SCHEME", "";
+
+        /// PEM file with the certificate of the management port.
+        ///
+        /// Default: same as `https.certificate_file`. Env `KEYRAFT_HTTPS_MANAGEMENT_CERTIFICATE_FILE`, Keycloak's
+        /// `KC_HTTPS_MANAGEMENT_CERTIFICATE_FILE`.
+        certificate_file: Option<PathBuf> =
+            "HTTPS_MANAGEMENT_CERTIFICATE_FILE" / "KC_HTTPS_MANAGEMENT_CERTIFICATE_FILE", "";
+
+        /// PEM file with the private key of that certificate.
+        ///
+        /// Default: same as `https.certificate_key_file`. Env `KEYRAFT_HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE`,
+        /// Keycloak's `KC_HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE`.
+        certificate_key_file: Option<PathBuf> =
+            "HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE" / "KC_HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE", "";
+
+        /// TLS versions that the management port accepts.
+        ///
+        /// Default: same as `https.protocols`. Env `KEYRAFT_HTTPS_MANAGEMENT_PROTOCOLS`, Keycloak's
+        /// `KC_HTTPS_MANAGEMENT_PROTOCOLS`.
+        protocols: Option<Vec<String>> = "HTTPS_MANAGEMENT_PROTOCOLS" / "KC_HTTPS_MANAGEMENT_PROTOCOLS", "";
+
+        /// Cipher suites that the management port accepts.
+        ///
+        /// Default: same as `https.cipher_suites`. Env `KEYRAFT_HTTPS_MANAGEMENT_CIPHER_SUITES`, Keycloak's
+        /// `KC_HTTPS_MANAGEMENT_CIPHER_SUITES`.
+        cipher_suites: Option<Vec<String>> =
+            "HTTPS_MANAGEMENT_CIPHER_SUITES" / "KC_HTTPS_MANAGEMENT_CIPHER_SUITES", "";
     }
 }
 
+/// The protocol of the management port.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scheme {
+    /// Plain HTTP.
+    Http,
+    /// HTTPS if there is a certificate.
+    Inherited,
+}
+
+choices!(Scheme, "http or inherited": "http" => Http, "inherited" => Inherited);
+
+/// The monitoring endpoints that one port serves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Endpoints {
+    /// `/health` and the paths below it.
+    pub health: bool,
+    /// `/metrics`.
+    pub metrics: bool,
+}
+
 impl Management {
-    /// Whether anything is served there at all.
+    /// Whether the management port is open.
     pub(crate) fn is_on(&self) -> bool {
-        self.health_enabled || self.metrics_enabled
+        let Endpoints { health, metrics } = self.own_endpoints();
+        health || metrics
+    }
+
+    /// The endpoints of the management port.
+    pub(crate) fn own_endpoints(&self) -> Endpoints {
+        let main = self.main_endpoints();
+        Endpoints {
+            health: self.health_enabled && !main.health,
+            metrics: self.metrics_enabled && !main.metrics,
+        }
+    }
+
+    /// The endpoints of the HTTP and HTTPS ports.
+    pub(crate) fn main_endpoints(&self) -> Endpoints {
+        Endpoints {
+            health: self.health_enabled && (self.on_main_ports || !self.serves_health),
+            metrics: self.metrics_enabled && self.on_main_ports,
+        }
+    }
+
+    /// Whether the management port is open and not limited to plain HTTP.
+    pub(crate) fn allows_tls(&self) -> bool {
+        self.is_on() && self.scheme != Some(Scheme::Http)
+    }
+
+    /// Whether the management port also serves plain HTTP when it has a certificate.
+    pub(crate) fn allows_plain(&self) -> bool {
+        self.scheme != Some(Scheme::Inherited) && self.certificate_file.is_none()
+    }
+}
+
+impl Config {
+    /// The TLS settings of the management port, if it serves HTTPS.
+    pub(crate) fn management_tls(&self) -> Option<Tls<'_>> {
+        let (own, https) = (Some(&self.management).filter(|own| own.allows_tls())?, &self.https);
+        Some(Tls {
+            certificate: own.certificate_file.as_ref().or(https.certificate_file.as_ref())?,
+            key: own.certificate_key_file.as_ref().or(https.certificate_key_file.as_ref())?,
+            protocols: own.protocols.as_ref().unwrap_or(&https.protocols),
+            cipher_suites: own.cipher_suites.as_ref().unwrap_or(&https.cipher_suites),
+        })
     }
 }

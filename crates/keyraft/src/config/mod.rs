@@ -25,25 +25,33 @@ pub(crate) mod reference;
 pub(crate) mod section;
 pub(crate) mod setting;
 pub(crate) mod sources;
+mod truststore;
 mod unknown;
 
-pub(crate) use self::production::weakness;
+use std::sync::Arc;
+
+use keyraft_core::outbound::Egress;
+use rustls::pki_types::CertificateDer;
+
 pub(crate) use self::{
     bootstrap::BootstrapAdmin,
     cluster::Cluster,
-    database::{Database, Target},
+    database::{ALLOW_PLAIN, Database, Kind as DatabaseKind, Target, TlsMode},
     general::General,
     hostname::{Hostname, PublicUrl},
     http::{Http, Https},
     log::{Log, LogFormat, LogLevels},
-    management::Management,
+    management::{Endpoints, Management},
     outbound::Outbound,
     password_policy::PasswordPolicy,
     problem::{Problem, Problems},
     proxy::Proxy,
     sources::Sources,
+    truststore::Truststore,
 };
+pub(crate) use self::{keycloak::is_option as is_keycloak_option, production::weakness};
 use self::{section::Section, sources::Values};
+use crate::{dev::TemporaryFolder, features::Feature};
 
 /// Which rules count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,6 +79,8 @@ pub(crate) struct Config {
     pub proxy: Proxy,
     /// Connections that this node opens.
     pub outbound: Outbound,
+    /// Private CAs for those connections.
+    pub truststore: Truststore,
     /// Files that password policies read.
     pub password_policy: PasswordPolicy,
     /// The port for probes and metrics.
@@ -83,6 +93,12 @@ pub(crate) struct Config {
     pub log: Log,
     /// The first administrator.
     pub bootstrap_admin: BootstrapAdmin,
+    /// The certificates that the truststore's files contain.
+    pub roots: Vec<CertificateDer<'static>>,
+    /// Keycloak's features that the operator switched off.
+    pub disabled_features: Vec<Feature>,
+    /// The data folder of `dev-mem`, which is removed when the last copy of this value is dropped.
+    pub temporary_folder: Option<Arc<TemporaryFolder>>,
 }
 
 /// A configuration that was read, good or not.
@@ -99,7 +115,7 @@ pub(crate) struct Loaded {
 }
 
 /// The table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 12] {
+pub(crate) fn sections() -> [&'static Section; 13] {
     [
         General::SECTION,
         Hostname::SECTION,
@@ -107,6 +123,7 @@ pub(crate) fn sections() -> [&'static Section; 12] {
         Https::SECTION,
         Proxy::SECTION,
         Outbound::SECTION,
+        Truststore::SECTION,
         PasswordPolicy::SECTION,
         Management::SECTION,
         Database::SECTION,
@@ -116,13 +133,20 @@ pub(crate) fn sections() -> [&'static Section; 12] {
     ]
 }
 
+impl Loaded {
+    /// The problems of Keycloak's options that cannot be ignored safely.
+    pub(crate) fn unsupported_options(&self) -> Vec<Problem> {
+        keycloak::unsupported::problems(&self.config, &self.values.ignored)
+    }
+}
+
 impl Config {
     /// Reads all sources without judging whether the whole is safe.
     pub(crate) fn read(mode: Mode, sources: &Sources) -> Loaded {
         let (mut problems, mut warnings) = (Vec::new(), Vec::new());
-        let values = sources::gather(sources, &mut problems, &mut warnings);
+        let mut values = sources::gather(sources, &mut problems);
         let (v, p) = (&values, &mut problems);
-        let config = Self {
+        let mut config = Self {
             mode,
             general: General::read(v, mode, p),
             hostname: Hostname::read(v, mode, p),
@@ -130,13 +154,28 @@ impl Config {
             https: Https::read(v, mode, p),
             proxy: Proxy::read(v, mode, p),
             outbound: Outbound::read(v, mode, p),
+            truststore: Truststore::read(v, mode, p),
             password_policy: PasswordPolicy::read(v, mode, p),
             management: Management::read(v, mode, p),
             database: Database::read(v, mode, p),
             cluster: Cluster::read(v, mode, p),
             log: Log::read(v, mode, p),
             bootstrap_admin: BootstrapAdmin::read(v, mode, p),
+            roots: Vec::new(),
+            disabled_features: keycloak::features::disabled(&values.ignored),
+            temporary_folder: None,
         };
+        let home = config.general.keycloak_home.as_deref();
+        let trusted = config.truststore.load(home);
+        values.ignored.extend(home.into_iter().flat_map(keycloak::home::ignored).chain(trusted.ignored));
+        config.roots = trusted.roots;
+        problems.extend(keycloak::unsupported::problems(&config, &values.ignored));
+        problems.extend(trusted.problems);
+        warnings.extend(keycloak::ignored::warning(&values.ignored));
+        warnings.extend(keycloak::home::volume_warning(&config));
+        warnings.extend(values.ambiguous.iter().map(|label| {
+            format!("{label} is taken literally, whereas Keycloak reads $$ and ${{…}} in it; a KCRAW_ variable is literal in both")
+        }));
         check::check(&config, &mut problems, &mut warnings);
         Loaded { config, problems, warnings, values }
     }
@@ -148,14 +187,33 @@ impl Config {
     pub(crate) fn load(mode: Mode, sources: &Sources) -> Result<Loaded, Problems> {
         let mut loaded = Self::read(mode, sources);
         if mode == Mode::Production {
-            production::check(&loaded.config, &mut loaded.problems);
+            production::check(&loaded.config, &mut loaded.problems, &mut loaded.warnings);
         }
-        if loaded.problems.is_empty() { Ok(loaded) } else { Err(Problems(loaded.problems)) }
+        let Some(last) = loaded.problems.last_mut() else { return Ok(loaded) };
+        // Saves a second failed start: a database without TLS is noticed only when connecting.
+        if mode == Mode::Production && loaded.config.database_verified_by_default().is_some() {
+            last.lines.push(ALLOW_PLAIN.to_owned());
+        }
+        Err(Problems(loaded.problems))
+    }
+
+    /// The database's host, if its certificate is verified only because no TLS setting says otherwise.
+    pub(crate) fn database_verified_by_default(&self) -> Option<String> {
+        self.database.resolve(&self.general.data_dir).ok()?.verified_by_default
+    }
+
+    /// The proxies and CAs of outbound connections.
+    ///
+    /// # Errors
+    /// A malformed proxy; [`Config::load`] has refused it before.
+    pub(crate) fn egress(&self) -> Result<Egress, Problems> {
+        let proxies = self.outbound.proxies().map_err(|problem| Problems(vec![problem]))?;
+        Ok(Egress { proxies, mail_proxy: self.outbound.mail_proxy, roots: self.roots.clone() })
     }
 
     /// Makes password policies read their blacklists from the configured folder.
     pub(crate) fn use_blacklists_folder(&self) {
-        let folder = self.password_policy.blacklists_folder(&self.general.data_dir);
+        let folder = self.password_policy.blacklists_folder(&self.general);
         keyraft_core::policies::blacklist::set_folder(folder);
     }
 

@@ -1,12 +1,13 @@
 //! Settings for the connections that the server opens.
 
-use keyraft_core::outbound::{Guard, RecaptchaUrls};
+use keyraft_core::outbound::{Guard, MailProxy, Proxies, RecaptchaUrls};
+use keyraft_crypto::Secret;
 use url::Url;
 
 use super::{
-    Mode,
+    Mode, Problem,
     section::section,
-    setting::{Network, Setting},
+    setting::{Network, Setting, choices},
 };
 
 section! {
@@ -20,6 +21,48 @@ section! {
         ///
         /// Default: none (`start-dev`: `127.0.0.0/8,::1`). Env `KEYRAFT_OUTBOUND_ALLOWED_NETWORKS`.
         allowed_networks: Vec<Network> = "OUTBOUND_ALLOWED_NETWORKS", "" dev "127.0.0.0/8,::1";
+
+        /// HTTP proxy for all outbound requests, as `http://[user:password@]host:port` or `https://…`.
+        ///
+        /// As in Keycloak, the first of these variables that is set applies to both HTTP and HTTPS.
+        ///
+        /// No default. Env `KEYRAFT_OUTBOUND_PROXY` (`_FILE`), `https_proxy`, `HTTPS_PROXY`, `http_proxy` and
+        /// `HTTP_PROXY`.
+        proxy: Option<Secret> = "OUTBOUND_PROXY" / "https_proxy" / "HTTPS_PROXY" / "http_proxy" / "HTTP_PROXY", "";
+
+        /// Comma-separated hosts that bypass `outbound.proxy`: domains with their subdomains, IP addresses, CIDR
+        /// ranges, or `*`.
+        ///
+        /// Ranges match only hosts that are written as IP addresses. `localhost` is not exempt unless listed.
+        ///
+        /// No default. Env `KEYRAFT_OUTBOUND_NO_PROXY`, `no_proxy` and `NO_PROXY`.
+        no_proxy: Vec<String> = "OUTBOUND_NO_PROXY" / "no_proxy" / "NO_PROXY", "";
+
+        /// Up to 64 comma-separated `pattern;proxy` pairs that replace `outbound.proxy` and `outbound.no_proxy`.
+        ///
+        /// The first regular expression that matches the whole host name applies. The proxy `NO_PROXY`, or no
+        /// match, means a direct connection.
+        ///
+        /// No default. Env `KEYRAFT_OUTBOUND_PROXY_MAPPINGS` (`_FILE`), Keycloak's
+        /// `KC_SPI_CONNECTIONS_HTTP_CLIENT__DEFAULT__PROXY_MAPPINGS` and
+        /// `KC_SPI_CONNECTIONS_HTTP_CLIENT_DEFAULT_PROXY_MAPPINGS`.
+        proxy_mappings: Option<Secret> = "OUTBOUND_PROXY_MAPPINGS"
+            / "KC_SPI_CONNECTIONS_HTTP_CLIENT__DEFAULT__PROXY_MAPPINGS"
+            / "KC_SPI_CONNECTIONS_HTTP_CLIENT_DEFAULT_PROXY_MAPPINGS", "";
+
+        /// The proxy itself refuses internal destinations.
+        ///
+        /// With `true`, a URL that no administrator set may have a host name that only the proxy resolves.
+        ///
+        /// Default `false`. Env `KEYRAFT_OUTBOUND_PROXY_FILTERS`.
+        proxy_filters: bool = "OUTBOUND_PROXY_FILTERS", "false";
+
+        /// Use of the proxy for SMTP, through `CONNECT`: `prefer`, `require` or `never`.
+        ///
+        /// `prefer` connects directly if the proxy opens no tunnel within 5 s. Keycloak behaves like `never`.
+        ///
+        /// Default `prefer`. Env `KEYRAFT_OUTBOUND_MAIL_PROXY`.
+        mail_proxy: MailProxy = "OUTBOUND_MAIL_PROXY", "prefer";
 
         /// Base URL for reCAPTCHA verification, such as that of an egress gateway.
         ///
@@ -37,12 +80,30 @@ section! {
     }
 }
 
+choices!(MailProxy, "prefer, require or never": "prefer" => Prefer, "require" => Require, "never" => Never);
+
 impl Outbound {
     /// The guard that these settings describe.
     pub(crate) fn guard(&self, mode: Mode) -> Guard {
         let networks = self.allowed_networks.clone();
         Guard::new(move |ip| networks.iter().any(|network| network.range.contains(ip)))
             .in_development(mode == Mode::Dev)
+            .with_filtering_proxy(self.proxy_filters)
+    }
+
+    /// The proxy for each host.
+    ///
+    /// # Errors
+    /// A malformed proxy or mapping. It is not ignored, because requests would then bypass the proxy.
+    pub(crate) fn proxies(&self) -> Result<Proxies, Problem> {
+        let (setting, proxies) = match (&self.proxy_mappings, &self.proxy) {
+            (Some(mappings), _) => ("outbound.proxy_mappings", Proxies::from_mappings(mappings.expose())),
+            (None, Some(proxy)) => ("outbound.proxy", Proxies::for_all(proxy.expose(), &self.no_proxy)),
+            (None, None) => return Ok(Proxies::default()),
+        };
+        let remedy =
+            "Correct it, or unset it to connect directly; `keyraft config show` tells where it is set.";
+        proxies.map_err(|error| Problem::new(setting, error.to_string(), remedy))
     }
 
     /// The reCAPTCHA base URLs, without trailing slashes.

@@ -1,8 +1,8 @@
 //! Settings for the files that password policies read.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use super::section::section;
+use super::{General, section::section};
 
 section! {
     /// Files that the realms' password policies use.
@@ -24,7 +24,7 @@ section! {
 
 impl PasswordPolicy {
     /// The folder of password blacklists.
-    pub(crate) fn blacklists_folder(&self, data_dir: &Path) -> PathBuf {
-        self.blacklists_path.clone().unwrap_or_else(|| data_dir.join("password-blacklists"))
+    pub(crate) fn blacklists_folder(&self, general: &General) -> PathBuf {
+        self.blacklists_path.clone().unwrap_or_else(|| general.input_folder("password-blacklists"))
     }
 }

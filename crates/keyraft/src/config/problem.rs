@@ -11,6 +11,8 @@ pub(crate) struct Problem {
     pub what: String,
     /// What to do, as a sentence.
     pub remedy: String,
+    /// Variables that resolve it, as lines of a Compose file.
+    pub lines: Vec<String>,
 }
 
 impl Problem {
@@ -20,7 +22,14 @@ impl Problem {
         what: impl Into<String>,
         remedy: impl Into<String>,
     ) -> Self {
-        Self { setting: setting.into(), what: what.into(), remedy: remedy.into() }
+        Self { setting: setting.into(), what: what.into(), remedy: remedy.into(), lines: Vec::new() }
+    }
+
+    /// Adds a line for the operator to copy.
+    #[must_use]
+    pub(crate) fn with_line(mut self, line: impl Into<String>) -> Self {
+        self.lines.push(line.into());
+        self
     }
 }
 
@@ -32,7 +41,7 @@ impl fmt::Display for Problems {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = self.0.len();
         write!(f, "the configuration has {count} problem{}:", if count == 1 { "" } else { "s" })?;
-        for Problem { setting, what, remedy } in &self.0 {
+        for Problem { setting, what, remedy, .. } in &self.0 {
             // Values are shown as given: a control character must not reach the terminal.
             let line = format!("\n\n  {setting}: {what}\n    {remedy}");
             for c in line.chars() {
@@ -43,6 +52,10 @@ impl fmt::Display for Problems {
                 }
             }
         }
-        Ok(())
+        let mut lines = self.0.iter().flat_map(|problem| &problem.lines).peekable();
+        if lines.peek().is_some() {
+            f.write_str("\n\nSet these variables; in a Compose file, add them under `environment`:\n")?;
+        }
+        lines.try_for_each(|line| write!(f, "\n  {line}"))
     }
 }

@@ -1,7 +1,8 @@
-//! What `start` refuses: settings under which strangers could read passwords, choose the issuer or guess the
-//! administrator. Each refusal names the setting and its remedy, and all are named at once.
+//! The checks of `start`. A missing secret or host name, or a guessable password, is refused. A protection that the
+//! operator switched off explicitly is a warning.
 
 use keyraft_crypto::secret::Secret;
+use url::Url;
 
 use super::{Config, PublicUrl, problem::Problem};
 
@@ -27,62 +28,56 @@ const WELL_KNOWN: [&str; 14] = [
 ];
 
 /// Notes everything that is unsafe outside development.
-pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
-    check_name(config, problems);
-    check_transport(config, problems);
-    check_proxy(config, problems);
+pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
+    if config.hostname.strict && config.hostname.url.is_none() {
+        let what = "is not set: whoever sends a request could choose the issuer and the links in emails";
+        let remedy = "Set KEYRAFT_HOSTNAME (or KC_HOSTNAME, --hostname) to the public address, such as https://sso.example.com.";
+        let line = "KC_HOSTNAME: https://sso.example.com  # your public URL";
+        problems.push(Problem::new("hostname.url", what, remedy).with_line(line));
+    }
     check_secrets(config, problems);
+    warnings.extend(risks(config).map(str::to_owned));
 }
 
-fn check_name(config: &Config, problems: &mut Vec<Problem>) {
-    match &config.hostname.url {
-        None => {
-            let what = "is not set: whoever sends a request could choose the issuer and the addresses in mails, \
-                        also with KEYRAFT_HOSTNAME_STRICT=false";
-            let remedy = "Set KEYRAFT_HOSTNAME (or KC_HOSTNAME, --hostname) to the public address, such as https://sso.example.com.";
-            problems.push(Problem::new("hostname.url", what, remedy));
-        }
-        Some(PublicUrl::Full(url)) if url.scheme() == "http" && !is_loopback_name(url.host_str()) => {
-            let what = "begins with http://: passwords and tokens would cross the network in clear";
-            problems.push(Problem::new("hostname.url", what, "Name the https address that browsers use."));
-        }
-        Some(_) => {}
-    }
-    if let Some(url) = &config.hostname.admin
-        && url.scheme() == "http"
-        && !is_loopback_name(url.host_str())
-    {
-        let what = "begins with http://: the administrator's password would cross the network in clear";
-        problems.push(Problem::new(
-            "hostname.admin",
-            what,
-            "Name the https address that administrators use.",
-        ));
-    }
-}
-
-fn check_transport(config: &Config, problems: &mut Vec<Problem>) {
-    let reachable = config.http.enabled && !config.http.host.is_loopback();
-    if reachable && config.proxy.headers.is_none() {
-        let what = "plain http is served to the network, and no proxy is named that ends TLS";
-        let remedy = "Set KEYRAFT_HTTP_ENABLED=false and give a certificate (KEYRAFT_HTTPS_CERTIFICATE_FILE, \
-                      KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE); or set KEYRAFT_PROXY_HEADERS=xforwarded and \
-                      KEYRAFT_PROXY_TRUSTED_ADDRESSES; or bind to this machine alone (KEYRAFT_HTTP_HOST=127.0.0.1).";
-        problems.push(Problem::new("http.enabled", what, remedy));
-    }
-}
-
-fn check_proxy(config: &Config, problems: &mut Vec<Problem>) {
-    if config.proxy.headers.is_some() && config.proxy.trusted_addresses.is_empty() {
-        let what = "is not set: anybody could forge his address and escape the limits on guessing";
-        let remedy = "Set KEYRAFT_PROXY_TRUSTED_ADDRESSES to the addresses of the proxy, such as 10.0.0.0/8.";
-        problems.push(Problem::new("proxy.trusted_addresses", what, remedy));
-    }
-    let everybody = ["0.0.0.0/0", "::/0"];
-    if config.proxy.trusted_addresses.iter().any(|network| everybody.contains(&network.as_str())) {
-        let remedy = "Name the addresses of the proxy alone.";
-        problems.push(Problem::new("proxy.trusted_addresses", "trusts every address there is", remedy));
-    }
+/// The protections that are switched off.
+fn risks(config: &Config) -> impl Iterator<Item = &'static str> {
+    let (hostname, http, proxy) = (&config.hostname, &config.http, &config.proxy);
+    let is_plain = |url: &Url| url.scheme() == "http" && !is_loopback_name(url.host_str());
+    let risks = [
+        (
+            !hostname.strict && hostname.url.is_none(),
+            "hostname.strict is false and hostname.url is not set: a request chooses the issuer and the links in \
+             password reset emails, unless a proxy overwrites its host; set KC_HOSTNAME to the public URL",
+        ),
+        (
+            matches!(&hostname.url, Some(PublicUrl::Full(url)) if is_plain(url)),
+            "hostname.url begins with http://: passwords and tokens cross the network unencrypted",
+        ),
+        (
+            hostname.admin.as_ref().is_some_and(is_plain),
+            "hostname.admin begins with http://: administrators' passwords cross the network unencrypted",
+        ),
+        (
+            http.enabled && !http.host.is_loopback() && !proxy.is_on(),
+            "http.enabled is true and no proxy is configured: passwords cross the network unencrypted; behind a \
+             proxy that terminates TLS, set KC_PROXY_HEADERS",
+        ),
+        (
+            http.accept_non_normalized_paths,
+            "http.accept_non_normalized_paths is true: such paths can bypass a proxy's rules",
+        ),
+        (
+            proxy.is_on() && proxy.trusted_addresses.is_empty(),
+            "proxy.trusted_addresses is not set: every loopback and private address is trusted and can spoof \
+             a client's IP address; set KC_PROXY_TRUSTED_ADDRESSES to the proxy's addresses",
+        ),
+        (
+            proxy.is_on() && proxy.trusted_addresses.iter().any(|network| network.as_str().ends_with("/0")),
+            "proxy.trusted_addresses includes every address: any client can spoof its IP address and evade the \
+             limits on guessing",
+        ),
+    ];
+    risks.into_iter().filter_map(|(applies, risk)| applies.then_some(risk))
 }
 
 fn check_secrets(config: &Config, problems: &mut Vec<Problem>) {
@@ -90,7 +85,8 @@ fn check_secrets(config: &Config, problems: &mut Vec<Problem>) {
         let what = "is not set: private keys and secrets would lie in the database unprotected";
         let remedy = "Make one with `openssl rand -base64 32`, keep it apart from the database, and give it as \
                       KEYRAFT_MASTER_KEY or in a file that KEYRAFT_MASTER_KEY_FILE names. Every node needs the same.";
-        problems.push(Problem::new("master_key", what, remedy));
+        let line = "KEYRAFT_MASTER_KEY: \"<output of openssl rand -base64 32>\"";
+        problems.push(Problem::new("master_key", what, remedy).with_line(line));
     }
     let (user, client) = (&config.bootstrap_admin.username, &config.bootstrap_admin.client_id);
     let given = [
@@ -102,7 +98,9 @@ fn check_secrets(config: &Config, problems: &mut Vec<Problem>) {
             let remedy = format!(
                 "Use at least {MIN_SECRET_CHARS} characters that nobody can guess, such as the output of `openssl rand -base64 18`."
             );
-            problems.push(Problem::new(setting, why, remedy));
+            let variable = setting.to_ascii_uppercase().replace('.', "_");
+            let line = format!("KEYRAFT_{variable}: \"<output of openssl rand -base64 18>\"");
+            problems.push(Problem::new(setting, why, remedy).with_line(line));
         }
     }
 }

@@ -16,7 +16,7 @@ pub(crate) fn reference() -> String {
     let mut out = String::from(
         "Each setting can be a flag, an environment variable, or a key in the TOML file named by\n\
          --config-file or KEYRAFT_CONFIG_FILE, in that order of precedence. To read a secret from a file,\n\
-         append _FILE to its KEYRAFT_ variable or _file to its key.\n",
+         append _FILE to its KEYRAFT_ or KC_ variable or _file to its key.\n",
     );
     for section in sections() {
         let title = if section.name.is_empty() {
@@ -68,13 +68,14 @@ fn row(field: &Field) -> String {
 pub(crate) fn show(loaded: &Loaded) -> String {
     let config = &loaded.config;
     let values = &loaded.values;
-    let sections: [Vec<Shown>; 12] = [
+    let sections: [Vec<Shown>; 13] = [
         config.general.show(values),
         config.hostname.show(values),
         config.http.show(values),
         config.https.show(values),
         config.proxy.show(values),
         config.outbound.show(values),
+        config.truststore.show(values),
         config.password_policy.show(values),
         config.management.show(values),
         config.database.show(values),

@@ -60,11 +60,10 @@ impl Field {
         self.env.to_ascii_lowercase().replace('_', "-")
     }
 
-    /// The flags of Keycloak's provider options (`--spi-…`) that mean the same, without their leading dashes.
-    pub(crate) fn spi_flags(&self) -> Vec<String> {
-        let options = self.keycloak.iter().filter_map(|name| name.strip_prefix("KC_"));
-        let options = options.filter(|option| option.starts_with("SPI_"));
-        options.map(|option| option.to_ascii_lowercase().replace('_', "-")).collect()
+    /// The variable that names a file with the secret, for one of Keycloak's variables.
+    pub(crate) fn keycloak_file(&self, variable: &str) -> Option<String> {
+        let is_keycloaks = variable.starts_with("KC_") || variable.starts_with("KEYCLOAK_");
+        (self.secret && is_keycloaks).then(|| format!("{variable}_FILE"))
     }
 
     /// The default that counts in `mode`.
@@ -95,11 +94,8 @@ pub(crate) fn read_field<T: Setting>(
     let Some(value) = values.get(&field.key()) else { return default() };
     T::parse(value.text.trim()).unwrap_or_else(|| {
         let shown = if field.secret { String::new() } else { format!("{:?} ", value.text) };
-        problems.push(Problem {
-            setting: field.key(),
-            what: format!("{shown}from {} cannot be read", value.origin),
-            remedy: format!("It expects {}.", T::EXPECTS),
-        });
+        let what = format!("{shown}from {} cannot be read", value.origin);
+        problems.push(Problem::new(field.key(), what, format!("It expects {}.", T::EXPECTS)));
         default()
     })
 }

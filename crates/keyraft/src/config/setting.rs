@@ -4,7 +4,7 @@
 //! cannot be read is never replaced by a default: the caller turns the refusal into a problem.
 
 use std::{
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, SocketAddr, ToSocketAddrs as _},
     path::PathBuf,
     time::Duration,
 };
@@ -47,11 +47,59 @@ macro_rules! plain_settings {
 plain_settings! {
     u16: "a whole number from 0 to 65535",
     u32: "a whole number",
-    bool: "true or false",
-    IpAddr: "an IP address, such as 0.0.0.0 or ::1",
     SocketAddr: "an IP address and a port, such as 10.96.0.10:53",
     String: "text",
 }
+
+impl Setting for bool {
+    const EXPECTS: &'static str = "true or false";
+
+    fn parse(text: &str) -> Option<Self> {
+        text.to_ascii_lowercase().parse().ok()
+    }
+
+    fn text(&self) -> String {
+        self.to_string()
+    }
+}
+
+/// An address to listen on. A host name stands for its first IPv4 address, or else its first.
+impl Setting for IpAddr {
+    const EXPECTS: &'static str = "an IP address, such as 0.0.0.0 or ::1, or a host name that resolves";
+
+    fn parse(text: &str) -> Option<Self> {
+        let host = text.trim_start_matches('[').trim_end_matches(']');
+        (host, 0).to_socket_addrs().ok()?.map(|address| address.ip()).min_by_key(Self::is_ipv6)
+    }
+
+    fn text(&self) -> String {
+        self.to_string()
+    }
+}
+
+/// Implements [`Setting`] for an enum from the text of each variant.
+macro_rules! choices {
+    ($type:ty, $expects:literal: $($text:literal => $variant:ident),+ $(,)?) => {
+        impl $crate::config::setting::Setting for $type {
+            const EXPECTS: &'static str = $expects;
+
+            fn parse(text: &str) -> Option<Self> {
+                match text {
+                    $($text => Some(Self::$variant),)+
+                    _ => None,
+                }
+            }
+
+            fn text(&self) -> String {
+                match self {
+                    $(Self::$variant => $text,)+
+                }
+                .to_owned()
+            }
+        }
+    };
+}
+pub(crate) use choices;
 
 impl Setting for PathBuf {
     const EXPECTS: &'static str = "a path";
@@ -123,13 +171,17 @@ impl Setting for Secret {
 }
 
 impl Setting for Duration {
-    const EXPECTS: &'static str = "a duration, such as 500ms, 10s, 5m, 2h or a number of seconds";
+    const EXPECTS: &'static str = "a duration, such as 500ms, 10s, 5m, 2h, PT30S or a number of seconds";
 
     fn parse(text: &str) -> Option<Self> {
+        if text.starts_with(['P', 'p']) {
+            let span: jiff::Span = text.parse().ok()?;
+            return span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok()?.try_into().ok();
+        }
         let split = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
         let (number, unit) = text.split_at(split);
         let number: u64 = number.parse().ok()?;
-        let secs_per_unit = match unit.trim() {
+        let secs_per_unit = match unit.trim().to_ascii_lowercase().as_str() {
             "ms" => return Some(Self::from_millis(number)),
             "" | "s" => 1,
             "m" => 60,
@@ -185,6 +237,9 @@ mod tests {
         assert_eq!(read("250ms"), Some(Duration::from_millis(250)));
         assert_eq!(read("10"), Some(Duration::from_secs(10)));
         assert_eq!(read("2h"), Some(Duration::from_hours(2)));
+        assert_eq!(read("PT30S"), Some(Duration::from_secs(30)));
+        assert_eq!(read("P1DT0.5S"), Some(Duration::from_millis(86_400_500)));
+        assert_eq!(read("P1M"), None);
         assert_eq!(read("-1s"), None);
         assert_eq!(read("10 parsecs"), None);
         assert_eq!(read("99999999999999999999"), None);

@@ -2,15 +2,26 @@
 //!
 //! A later layer replaces an earlier one, and every value remembers where it was written, so that a message
 //! can name the place to mend. Within the environment `KEYRAFT_…` wins over Keycloak's name. Nothing is
-//! guessed: a name that is not known is a problem or, among Keycloak's, a warning.
+//! guessed: a name that is not known is a problem or, among Keycloak's, a warning. `keycloak.conf` is the weakest layer.
 
 #![expect(clippy::disallowed_methods, reason = "runs before anything is served")]
 
-use std::{collections::BTreeMap, fmt, path::Path, path::PathBuf};
+use std::{collections::BTreeMap, fmt, io::Read as _, path::Path, path::PathBuf};
 
 use toml::de::{DeTable, DeValue};
 
-use super::{problem::Problem, section::Field, sections, unknown};
+use super::{
+    keycloak::{
+        ignored::Ignored,
+        layers::{Layer, Options},
+    },
+    problem::Problem,
+    section::Field,
+    sections, unknown,
+};
+
+/// The maximum size of a configuration file or a file with a secret.
+const MAX_FILE: usize = 1 << 20;
 
 /// What a configuration is read from.
 #[derive(Default)]
@@ -19,7 +30,9 @@ pub(crate) struct Sources {
     pub flags: Vec<(String, String)>,
     /// The environment.
     pub environment: Vec<(String, String)>,
-    /// The TOML file, if one is named.
+    /// Arguments of `kc.sh` that are not the flag of a setting, as `--name=value`, `--name` or `-Dname=value`.
+    pub keycloak_arguments: Vec<String>,
+    /// The TOML file or `keycloak.conf`, if one is named.
     pub file: Option<PathBuf>,
 }
 
@@ -30,6 +43,8 @@ pub(crate) enum Origin {
     Flag(String),
     /// In the environment.
     Environment(String),
+    /// As a Java system property.
+    Property(String),
     /// In the file, with its line.
     File(PathBuf, usize),
     /// Nowhere.
@@ -41,6 +56,7 @@ impl fmt::Display for Origin {
         match self {
             Self::Flag(name) => write!(f, "--{name}"),
             Self::Environment(name) => f.write_str(name),
+            Self::Property(name) => write!(f, "-D{name}"),
             Self::File(path, line) => write!(f, "{}:{line}", path.display()),
             Self::Default => f.write_str("default"),
         }
@@ -65,12 +81,18 @@ impl fmt::Debug for Value {
 
 /// The values that were given, by key; the strongest layer has won already.
 #[derive(Debug, Default)]
-pub(crate) struct Values(BTreeMap<String, Value>);
+pub(crate) struct Values {
+    by_key: BTreeMap<String, Value>,
+    /// Keycloak's options that set no setting, weakest layer first.
+    pub(crate) ignored: Vec<Ignored>,
+    /// Options whose `$` was taken literally although Keycloak would interpret it.
+    pub(super) ambiguous: Vec<String>,
+}
 
 impl Values {
     /// The value of `key`, unless it is left to its default.
     pub(crate) fn get(&self, key: &str) -> Option<&Value> {
-        self.0.get(key)
+        self.by_key.get(key)
     }
 
     /// Where the value of `key` comes from.
@@ -79,27 +101,75 @@ impl Values {
     }
 
     /// An empty text is the same as none: charts render empty variables for what is not set.
-    fn put(&mut self, field: &Field, text: String, origin: Origin) {
+    pub(super) fn put(&mut self, field: &Field, text: String, origin: Origin) {
         if !text.trim().is_empty() {
-            self.0.insert(field.key(), Value { text, origin });
+            self.by_key.insert(field.key(), Value { text, origin });
         }
     }
 }
 
 /// Reads all layers, weakest first.
-pub(crate) fn gather(sources: &Sources, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) -> Values {
-    let mut values = Values::default();
-    if let Some(path) = &sources.file {
-        from_file(path, &mut values, problems);
+pub(crate) fn gather(sources: &Sources, problems: &mut Vec<Problem>) -> Values {
+    let (mut toml, mut conf) = (Values::default(), None);
+    if let Some(path) = &sources.file
+        && let Some(text) = read_config_file(path, problems)
+    {
+        if is_keycloak_conf(path, &text) {
+            conf = Some(path.as_path());
+        } else {
+            from_file(path, &text, &mut toml, problems);
+        }
     }
+    let home = keycloak_home(sources, &toml);
+    let options = Options::collect(sources, conf, home.as_deref(), problems);
+
+    let mut values = Values::default();
+    options.apply(Layer::File, &mut values, problems);
+    values.by_key.extend(toml.by_key);
+    options.apply(Layer::Properties, &mut values, problems);
+    options.apply(Layer::Variables, &mut values, problems);
     from_environment(&sources.environment, &mut values, problems);
-    unknown::check_environment(&sources.environment, problems, warnings);
+    unknown::check_environment(&sources.environment, problems);
+    options.apply(Layer::Flags, &mut values, problems);
     for (key, text) in &sources.flags {
         if let Some(field) = fields().find(|field| field.key() == *key) {
-            values.put(field, text.clone(), Origin::Flag(field.flag()));
+            options.apply_flag(field, text, &mut values);
         }
     }
     values
+}
+
+/// The setting `keycloak_home`, which is needed before the layers are merged because it locates one of them.
+fn keycloak_home(sources: &Sources, toml: &Values) -> Option<PathBuf> {
+    let flags = sources.flags.iter().filter(|(key, _)| key == "keycloak_home");
+    let variables = sources.environment.iter().filter(|(name, _)| name == "KEYRAFT_KEYCLOAK_HOME");
+    let in_file = toml.get("keycloak_home").map(|value| &value.text);
+    let texts = flags.chain(variables).map(|(_, text)| text).chain(in_file);
+    texts.map(|text| text.trim()).find(|text| !text.is_empty()).map(PathBuf::from)
+}
+
+/// Whether a file is Keycloak's. A TOML file may end in `.conf` too; it has a table or one of our keys.
+fn is_keycloak_conf(path: &Path, text: &str) -> bool {
+    let is_toml = |line: &str| {
+        let key = line.split('=').next().unwrap_or_default().trim();
+        key.starts_with('[') || field_of_key(key).is_some()
+    };
+    path.extension().is_some_and(|extension| extension == "conf") && !text.lines().any(is_toml)
+}
+
+/// Reads a configuration file, or notes why it cannot be read.
+pub(super) fn read_config_file(path: &Path, problems: &mut Vec<Problem>) -> Option<String> {
+    let note = |error: &std::io::Error| {
+        let remedy = "Name a file that exists and that this process may read.";
+        problems.push(Problem::new(path.display().to_string(), format!("cannot be read: {error}"), remedy));
+    };
+    read_text(path).inspect_err(note).ok()
+}
+
+fn read_text(path: &Path) -> std::io::Result<String> {
+    let mut text = String::new();
+    std::fs::File::open(path)?.take(MAX_FILE as u64 + 1).read_to_string(&mut text)?;
+    if text.len() > MAX_FILE { Err(std::io::Error::other("it is larger than 1 MiB")) } else { Ok(text) }
 }
 
 /// All settings.
@@ -107,19 +177,12 @@ pub(crate) fn fields() -> impl Iterator<Item = &'static Field> {
     sections().into_iter().flat_map(|section| section.fields)
 }
 
-fn from_file(path: &Path, values: &mut Values, problems: &mut Vec<Problem>) {
+fn from_file(path: &Path, text: &str, values: &mut Values, problems: &mut Vec<Problem>) {
     let name = path.display().to_string();
-    let text = match std::fs::read_to_string(path) {
-        Ok(text) => text,
-        Err(error) => {
-            let remedy = "Name a file that exists and that this process may read.";
-            return problems.push(Problem::new(name, format!("cannot be read: {error}"), remedy));
-        }
-    };
-    let table = match DeTable::parse(&text) {
+    let table = match DeTable::parse(text) {
         Ok(table) => table.into_inner(),
         Err(error) => {
-            let line = error.span().map_or(1, |span| line_of(&text, span.start));
+            let line = error.span().map_or(1, |span| line_of(text, span.start));
             let what = format!("line {line} is not TOML: {}", error.message());
             return problems.push(Problem::new(name, what, "See https://toml.io for the format."));
         }
@@ -129,7 +192,7 @@ fn from_file(path: &Path, values: &mut Values, problems: &mut Vec<Problem>) {
         match value.get_ref() {
             DeValue::Table(entries) if sections().iter().any(|section| section.name == key.get_ref()) => {
                 for (name, value) in entries {
-                    let line = line_of(&text, name.span().start);
+                    let line = line_of(text, name.span().start);
                     file.entry(
                         &format!("{}.{}", key.get_ref(), name.get_ref()),
                         value.get_ref(),
@@ -140,7 +203,7 @@ fn from_file(path: &Path, values: &mut Values, problems: &mut Vec<Problem>) {
                 }
             }
             value => {
-                let line = line_of(&text, key.span().start);
+                let line = line_of(text, key.span().start);
                 file.entry(key.get_ref(), value, line, values, problems);
             }
         }
@@ -217,12 +280,6 @@ fn from_environment(environment: &[(String, String)], values: &mut Values, probl
         })
     };
     for field in fields() {
-        // Weakest first.
-        for name in field.keycloak.iter().rev() {
-            if let Some((name, text)) = find(name) {
-                values.put(field, text.clone(), Origin::Environment(name.clone()));
-            }
-        }
         let own = find(&field.variable());
         let by_file = if field.secret { find(&format!("{}_FILE", field.variable())) } else { None };
         if let (Some((own, _)), Some((file, _))) = (own, by_file) {
@@ -240,8 +297,13 @@ fn from_environment(environment: &[(String, String)], values: &mut Values, probl
 }
 
 /// Reads a secret from a file of its own; the line break at its end does not belong to it.
-fn secret_file(key: &str, path: &str, origin: &Origin, problems: &mut Vec<Problem>) -> Option<String> {
-    match std::fs::read_to_string(path.trim()) {
+pub(super) fn secret_file(
+    key: &str,
+    path: &str,
+    origin: &Origin,
+    problems: &mut Vec<Problem>,
+) -> Option<String> {
+    match read_text(Path::new(path.trim())) {
         Ok(text) if text.trim().is_empty() => {
             let what = format!("the file that {origin} names is empty: {path}");
             problems.push(Problem::new(key, what, "Put the secret into it, alone."));

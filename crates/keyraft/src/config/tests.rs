@@ -7,19 +7,19 @@ use crate::config::sources::{Origin, fields};
 
 const KEY: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
-fn pairs(list: &[(&str, &str)]) -> Vec<(String, String)> {
+pub(super) fn pairs(list: &[(&str, &str)]) -> Vec<(String, String)> {
     list.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
 }
 
-fn environment(list: &[(&str, &str)]) -> Sources {
+pub(super) fn environment(list: &[(&str, &str)]) -> Sources {
     Sources { environment: pairs(list), ..Sources::default() }
 }
 
 /// A TOML file of its own in a folder of its own.
-struct File(std::path::PathBuf);
+pub(super) struct File(pub(super) std::path::PathBuf);
 
 impl File {
-    fn new(name: &str, text: &str) -> Self {
+    pub(super) fn new(name: &str, text: &str) -> Self {
         let path = std::env::temp_dir().join(format!("keyraft-config-{}-{name}", std::process::id()));
         std::fs::write(&path, text).expect("a temporary file");
         Self(path)
@@ -37,7 +37,7 @@ fn a_flag_beats_the_environment_which_beats_the_file_which_beats_the_default() {
     let file = File::new("precedence", "[http]\nport = 1001\n");
     let port = |flags: &[(&str, &str)], env: &[(&str, &str)], file: Option<&File>| {
         let file = file.map(|file| file.0.clone());
-        let sources = Sources { flags: pairs(flags), environment: pairs(env), file };
+        let sources = Sources { flags: pairs(flags), environment: pairs(env), file, ..Sources::default() };
         let loaded = Config::read(Mode::Dev, &sources);
         (loaded.config.http.port, loaded.values.origin("http.port"))
     };
@@ -181,13 +181,11 @@ fn start_takes_a_safe_set_up() {
 
 #[test]
 fn start_refuses_each_unsafe_change_of_a_safe_set_up() {
-    let changes: [(&str, &str, &str); 15] = [
+    let changes: [(&str, &str, &str); 13] = [
         ("KC_HOSTNAME", "", "hostname.url"),
-        ("KC_HOSTNAME", "http://sso.example.com", "hostname.url"),
-        ("KC_HOSTNAME_ADMIN", "http://admin.example.com", "hostname.admin"),
-        ("KC_PROXY_HEADERS", "", "http.enabled"),
-        ("KC_PROXY_TRUSTED_ADDRESSES", "", "proxy.trusted_addresses"),
-        ("KC_PROXY_TRUSTED_ADDRESSES", "0.0.0.0/0", "proxy.trusted_addresses"),
+        ("KC_PROXY_PROTOCOL_ENABLED", "true", "proxy.protocol_enabled"),
+        ("HTTPS_PROXY", "socks5://proxy.test", "outbound.proxy"),
+        ("KC_TRUSTSTORE_PATHS", "Cargo.toml", "truststore.paths"),
         ("KEYRAFT_MASTER_KEY", "", "master_key"),
         ("KEYRAFT_MASTER_KEY", "short", "master_key"),
         ("KC_BOOTSTRAP_ADMIN_PASSWORD", "admin", "bootstrap_admin.password"),
@@ -204,6 +202,40 @@ fn start_refuses_each_unsafe_change_of_a_safe_set_up() {
         let Problems(problems) = Config::load(Mode::Production, &environment(&list)).expect_err(name);
         assert!(problems.iter().any(|problem| problem.setting == setting), "{name}={text}: {problems:?}");
     }
+}
+
+#[test]
+fn start_warns_of_each_protection_that_is_switched_off_explicitly() {
+    let changes: [(&[(&str, &str)], &str); 7] = [
+        (&[("KC_HOSTNAME", ""), ("KC_HOSTNAME_STRICT", "false")], "hostname.strict"),
+        (&[("KC_HOSTNAME", "http://sso.example.com")], "hostname.url"),
+        (&[("KC_HOSTNAME_ADMIN", "http://admin.example.com")], "hostname.admin"),
+        (&[("KC_PROXY_HEADERS", ""), ("KC_PROXY_TRUSTED_ADDRESSES", "")], "http.enabled"),
+        (&[("KC_HTTP_ACCEPT_NON_NORMALIZED_PATHS", "true")], "http.accept_non_normalized_paths"),
+        (&[("KC_PROXY_TRUSTED_ADDRESSES", "")], "proxy.trusted_addresses"),
+        (&[("KC_PROXY_TRUSTED_ADDRESSES", "0.0.0.0/0")], "proxy.trusted_addresses"),
+    ];
+    assert!(Config::load(Mode::Production, &environment(&SAFE)).expect("safe").warnings.is_empty());
+    for (change, setting) in changes {
+        let kept = SAFE.iter().filter(|(name, _)| change.iter().all(|(changed, _)| changed != name));
+        let list: Vec<_> = kept.chain(change).copied().collect();
+        let warnings = Config::load(Mode::Production, &environment(&list)).expect(setting).warnings;
+        assert!(
+            matches!(&warnings[..], [warning] if warning.starts_with(setting)),
+            "{change:?}: {warnings:?}"
+        );
+    }
+}
+
+#[test]
+fn a_refused_start_lists_every_line_to_add() {
+    let compose = [("KC_DB_URL_HOST", "postgres"), ("KC_HOSTNAME", "sso.test"), ("KC_HTTP_ENABLED", "true")];
+
+    let message = Config::load(Mode::Production, &environment(&compose)).expect_err("no key").to_string();
+
+    let (_, lines) = message.split_once("`environment`:").expect("the lines");
+    let variables: Vec<_> = lines.lines().filter_map(|line| Some(line.trim().split_once(": ")?.0)).collect();
+    assert_eq!(variables, ["KEYRAFT_MASTER_KEY", "KC_DB_TLS_MODE"]);
 }
 
 /// A safe set-up of a node of three.
@@ -282,7 +314,7 @@ fn a_bare_host_name_gets_the_scheme_and_port_that_answer() {
 }
 
 #[test]
-fn names_follow_the_request_in_development_alone() {
+fn names_follow_the_request_by_default_only_in_development() {
     let list = [("KC_HOSTNAME", "sso.example.com"), ("KC_PROXY_HEADERS", "xforwarded")];
     let names = |mode| Config::read(mode, &environment(&list)).config.names();
 
@@ -292,7 +324,11 @@ fn names_follow_the_request_in_development_alone() {
     assert_eq!(dev.trusted, [keyraft_web::hostname::IpRange::EVERYBODY]);
     let fixed = production.frontend.map(|url| url.to_string());
     assert_eq!((fixed.as_deref(), production.host), (Some("https://sso.example.com/"), None));
-    assert!(production.trusted.is_empty());
+    let is_trusted = |ip: &str| production.trusted.iter().any(|range| range.contains(ip.parse().unwrap()));
+    assert_eq!(
+        ["172.18.0.2", "fd00::2", "192.0.2.1", "2001:db8::1"].map(is_trusted),
+        [true, true, false, false]
+    );
 }
 
 #[test]
@@ -312,10 +348,12 @@ fn nothing_secret_is_shown() {
         ("KEYRAFT_MASTER_KEY", KEY),
         ("KC_BOOTSTRAP_ADMIN_PASSWORD", "hunter2"),
         ("KC_BOOTSTRAP_ADMIN_CLIENT_SECRET", "hunter2"),
+        ("KC_HTTPS_KEY_STORE_PASSWORD", "hunter2"),
+        ("HTTPS_PROXY", "http://me:hunter2@proxy.test"),
     ];
     let loaded = Config::read(Mode::Dev, &environment(&list));
 
-    let shown = format!("{}{:?}", reference::show(&loaded), loaded.config);
+    let shown = format!("{}{loaded:?}", reference::show(&loaded));
     assert!(shown.contains("db.password") && shown.contains("KC_DB_PASSWORD"));
     assert!(!shown.contains("hunter2") && !shown.contains(KEY), "{shown}");
     let database = format!("{:?}", loaded.config.database_target());

@@ -1,0 +1,67 @@
+//! Rewrites a `kc.sh` command line into one that the parser takes.
+//!
+//! `kc.sh` has hundreds of options, families such as `--spi-…`, short options of two letters, Java properties, and
+//! options before the command. They are moved behind the command: a setting's flag as `--name=value`, and the others
+//! inside the hidden flag [`ARGUMENT`], for the configuration to interpret.
+
+use std::ffi::OsString;
+
+use crate::config::{is_keycloak_option, sources::fields};
+
+/// The hidden flag that carries one argument of `kc.sh`.
+pub(super) const ARGUMENT: &str = "keycloak-argument";
+
+/// Options of `kc.sh` that take no value.
+const SWITCHES: [&str; 5] = ["-v", "--verbose", "--optimized", "--auto-build", "--debug"];
+
+/// The rewritten arguments, of which the first is the program.
+pub(super) fn rewrite(original: Vec<OsString>) -> Vec<OsString> {
+    let (mut kept, mut moved) = (Vec::<OsString>::new(), Vec::new());
+    let mut arguments = original.iter().peekable();
+    kept.extend(arguments.next().cloned());
+    while let Some(argument) = arguments.next_if(|argument| *argument != "--") {
+        let text = argument.to_str().unwrap_or_default();
+        let (name, value) = text.split_once('=').map_or((text, None), |(name, value)| (name, Some(value)));
+        if text.starts_with("-D") || SWITCHES.contains(&name) {
+            let is_address = |next: &&OsString| {
+                next.to_string_lossy().starts_with(|c: char| c.is_ascii_digit() || c == '[')
+            };
+            arguments.next_if(|next| text == "--debug" && is_address(next));
+            moved.push(format!("--{ARGUMENT}={text}"));
+        } else if text == "--help-all" {
+            kept.push("--help".into());
+        } else if let Some(flag) = flag_for(name)
+            && let Some(value) = value.or_else(|| arguments.next_if(|next| is_value(next))?.to_str())
+        {
+            moved.push(format!("{flag}={value}"));
+        } else {
+            kept.push(argument.clone());
+        }
+    }
+    let words: Vec<_> = kept.iter().skip(1).map(|word| word.to_str().unwrap_or_default()).collect();
+    if matches!(words[..], [] | ["apply" | "help", ..] | ["config", "reference", ..]) {
+        // These have no settings.
+        return original;
+    }
+    kept.extend(moved.into_iter().map(OsString::from));
+    kept.extend(arguments.cloned());
+    kept
+}
+
+/// The replacement of an option that takes a value; `None` for the command's own flags and for unknown ones.
+fn flag_for(name: &str) -> Option<String> {
+    let option = match name {
+        "-cf" => "config-file",
+        "-pf" => "profile",
+        _ => name.strip_prefix("--")?,
+    };
+    if option == "config-file" || fields().any(|field| field.flag() == option) {
+        return Some(format!("--{option}"));
+    }
+    is_keycloak_option(option).then(|| format!("--{ARGUMENT}=--{option}"))
+}
+
+/// A value may start with one dash, as `-1` does.
+fn is_value(argument: &OsString) -> bool {
+    argument.to_str().is_some_and(|text| !text.starts_with("--"))
+}

@@ -1,0 +1,16 @@
+//! `keyraft health`: exits with 0 if the server is ready and with 1 otherwise.
+
+use crate::{
+    cli::{Settings, say},
+    config::{Config, Mode},
+    health,
+};
+
+/// Carries out `keyraft health`.
+pub(super) fn run(settings: Settings) -> anyhow::Result<()> {
+    let config = Config::read(Mode::Dev, &settings.sources()).config;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(health::check(&config.general.data_dir))?;
+    say("ready");
+    Ok(())
+}

@@ -1,0 +1,74 @@
+//! Binds the server's sockets.
+
+use std::{net::Ipv4Addr, sync::Arc};
+
+use crate::{
+    config::Config,
+    listener::{Listener, Protocols, Timeouts},
+    tls::{Certificate, Tls},
+};
+
+/// The bound sockets.
+pub(super) struct Listeners {
+    /// The main ports, each with its scheme.
+    pub(super) main: Vec<(Listener, &'static str)>,
+    /// The management port with its scheme.
+    pub(super) management: Option<(Listener, &'static str)>,
+    /// A loopback port for `keyraft health`, where the management port does not serve health over plain HTTP.
+    pub(super) health: Option<Listener>,
+    /// The certificates to reload, each with the name of its task.
+    pub(super) certificates: Vec<(&'static str, Arc<Certificate>)>,
+}
+
+impl Listeners {
+    /// Reads the certificates and binds every socket, so that a port in use is noticed before the database is migrated.
+    pub(super) async fn bind(config: &Config) -> anyhow::Result<Self> {
+        let mut certificates = Vec::new();
+        let mut acceptor = |name, tls: Option<Tls<'_>>| -> anyhow::Result<_> {
+            let (certificate, acceptor) = tls.map(Certificate::open).transpose()?.unzip();
+            certificates.extend(certificate.map(|certificate| (name, certificate)));
+            Ok(acceptor)
+        };
+        let https = acceptor("certificate", config.https.tls())?;
+        let management_tls = acceptor("management certificate", config.management_tls())?;
+        let (http, own) = (&config.http, &config.management);
+        let timeouts = Timeouts {
+            first_request: http.first_request_timeout,
+            idle: http.idle_timeout,
+            body: http.body_timeout,
+        };
+        let plain = Protocols {
+            proxies: if config.proxy.protocol_enabled {
+                config.proxy.trusted(config.mode)
+            } else {
+                Vec::new()
+            },
+            normalizes_paths: http.accept_non_normalized_paths,
+            ..Protocols::default()
+        };
+
+        let mut main = Vec::new();
+        if http.enabled {
+            main.push((Listener::bind(http.host, http.port, plain.clone(), timeouts).await?, "http"));
+        }
+        if https.is_some() {
+            let protocols = Protocols { tls: https, ..plain };
+            main.push((Listener::bind(http.host, config.https.port, protocols, timeouts).await?, "https"));
+        }
+        let allows_plain = management_tls.is_none() || own.allows_plain();
+        let mut management = None;
+        if own.is_on() {
+            let protocols = Protocols { tls: management_tls, allows_plain, ..Protocols::default() };
+            let listener =
+                Listener::bind(own.host.unwrap_or(http.host), own.port, protocols, timeouts).await?;
+            management = Some((listener, if allows_plain { "http" } else { "https" }));
+        }
+        let health = if own.own_endpoints().health && allows_plain {
+            None
+        } else {
+            let bound = Listener::bind(Ipv4Addr::LOCALHOST.into(), 0, Protocols::default(), timeouts).await;
+            bound.inspect_err(|error| tracing::warn!("`keyraft health` will fail: {error:#}")).ok()
+        };
+        Ok(Self { main, management, health, certificates })
+    }
+}

@@ -1,0 +1,83 @@
+//! Expands `${NAME}` and `${NAME:default}` in option values. `$$` and `\$` stand for a dollar sign.
+
+/// The maximum number of expressions in one value, those that it refers to included. It also ends cycles.
+const MAX_EXPRESSIONS: usize = 64;
+
+/// What a name stands for.
+pub(super) enum Found<'a> {
+    /// Text that is taken as it is.
+    Literal(&'a str),
+    /// Another option, which may contain expressions.
+    Option(&'a str),
+}
+
+/// The expanded text, or `None` if a name has neither a value nor a default.
+pub(super) fn expand<'a>(text: &str, find: &impl Fn(&str) -> Option<Found<'a>>) -> Option<String> {
+    let mut budget = MAX_EXPRESSIONS;
+    expand_within(text, find, &mut budget)
+}
+
+fn expand_within<'a>(
+    text: &str,
+    find: &impl Fn(&str) -> Option<Found<'a>>,
+    budget: &mut usize,
+) -> Option<String> {
+    let (mut expanded, mut rest) = (String::new(), text);
+    while let Some(letter) = rest.chars().next() {
+        if let Some(after) = rest.strip_prefix("$$").or_else(|| rest.strip_prefix("\\$")) {
+            expanded.push('$');
+            rest = after;
+        } else if let Some((inside, after)) = rest.strip_prefix("${").and_then(split_at_closing_brace) {
+            *budget = budget.checked_sub(1)?;
+            let (name, default) =
+                inside.split_once(':').map_or((inside, None), |(name, text)| (name, Some(text)));
+            expanded.push_str(&match find(name) {
+                Some(Found::Literal(value)) => value.to_owned(),
+                Some(Found::Option(value)) => expand_within(value, find, budget)?,
+                None => expand_within(default?, find, budget)?,
+            });
+            rest = after;
+        } else {
+            expanded.push(letter);
+            rest = &rest[letter.len_utf8()..];
+        }
+    }
+    Some(expanded)
+}
+
+fn split_at_closing_brace(text: &str) -> Option<(&str, &str)> {
+    let mut depth = 1_usize;
+    let end = text.find(|letter| {
+        match letter {
+            '{' => depth += 1,
+            '}' => depth -= 1,
+            _ => {}
+        }
+        depth == 0
+    })?;
+    Some((&text[..end], &text[end + 1..]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn expressions_expand_as_in_keycloak() {
+        let find = |name: &str| match name {
+            "WHO" => Some(Found::Literal("me")),
+            "SECRET" => Some(Found::Literal("$$${WHO}")),
+            "kc.a" => Some(Found::Option("<${WHO}>")),
+            "kc.cycle" => Some(Found::Option("${kc.cycle}")),
+            _ => None,
+        };
+        for (text, expanded) in [
+            (r"${WHO}-${NO:fall:back}-${NO:${WHO}}-$$x-\${WHO}-$y", Some("me-fall:back-me-$x-${WHO}-$y")),
+            ("${SECRET}é${kc.a}${NO:}${open", Some("$$${WHO}é<me>${open")),
+            ("x${NO}", None),
+            ("${kc.cycle}", None),
+        ] {
+            assert_eq!(expand(text, &find).as_deref(), expanded, "{text}");
+        }
+    }
+}

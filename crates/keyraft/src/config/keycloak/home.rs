@@ -1,0 +1,36 @@
+//! Finds what was put into Keycloak's installation folder and has no effect.
+
+use std::{os::unix::fs::MetadataExt as _, path::Path};
+
+use super::ignored::Ignored;
+use crate::config::{Config, Target};
+
+const UNUSED: [(&str, &str); 5] = [
+    ("providers", "Java providers are not loaded"),
+    ("themes", "themes are not loaded"),
+    ("conf/quarkus.properties", ""),
+    ("conf/server.keystore", "HTTPS needs PEM files"),
+    ("data/h2", "move the realms with `kc.sh export` and `keyraft import`"),
+];
+
+/// The files and folders in `home` that Keyraft does not read.
+pub(crate) fn ignored(home: &Path) -> Vec<Ignored> {
+    let has_content = |path: &Path| match std::fs::read_dir(path) {
+        Ok(entries) => entries.flatten().any(|entry| entry.file_name() != "README.md"),
+        Err(_) => path.is_file(),
+    };
+    let found =
+        UNUSED.iter().map(|(path, reason)| (home.join(path), reason)).filter(|(path, _)| has_content(path));
+    found.map(|(path, reason)| Ignored::new(&path.display().to_string(), reason)).collect()
+}
+
+/// Warns if a volume at Keycloak's data folder is meant to keep an embedded database that is stored elsewhere.
+pub(crate) fn volume_warning(config: &Config) -> Option<String> {
+    let home = config.general.keycloak_home.as_ref()?;
+    let (volume, device) = (home.join("data"), |path: &Path| path.metadata().ok().map(|found| found.dev()));
+    let Ok(Target::Sqlite(database)) = config.database_target() else { return None };
+    (device(&volume)? != device(home)? && !database.starts_with(&volume)).then(|| {
+        let (database, volume) = (database.display(), volume.display());
+        format!("the database {database} is outside the volume {volume}; to keep it there, set KEYRAFT_DATA_DIR={volume}/keyraft")
+    })
+}

@@ -1,0 +1,107 @@
+//! Names the options of Keycloak that have no effect, in one warning.
+
+use std::fmt;
+
+use strsim::damerau_levenshtein;
+
+use super::{features, is_option};
+use crate::config::sources::fields;
+
+/// Advice for the options whose variable starts with one of the prefixes. The first row that matches applies.
+const ADVICE: [(&[&str], &str); 14] = [
+    (&["KC_CACHE"], "Keyraft stores sessions itself; several nodes need KEYRAFT_CLUSTER_EXPECT"),
+    (&["KC_FEATURE"], features::ADVICE),
+    (
+        &["KC_HOSTNAME_URL", "KC_HOSTNAME_PATH", "KC_HOSTNAME_PORT", "KEYCLOAK_FRONTEND_URL"],
+        "set KC_HOSTNAME to the full URL",
+    ),
+    (&["KC_HOSTNAME_ADMIN_URL"], "set KC_HOSTNAME_ADMIN"),
+    (
+        &["KC_PROXY", "PROXY_ADDRESS_FORWARDING"],
+        "set KC_PROXY_HEADERS, and KC_HTTP_ENABLED if the proxy terminates TLS",
+    ),
+    (&["KC_LOG_LEVEL_"], "Java categories do not exist; set levels in KC_LOG_LEVEL"),
+    (&["KC_LOG"], "logs go to standard error, as text or JSON"),
+    (&["KC_SPI_TRUSTSTORE", "-Djavax.net.ssl.trustStore"], "list PEM files in KC_TRUSTSTORE_PATHS"),
+    (&["KC_TLS_HOSTNAME_VERIFIER"], "host names are always verified"),
+    (&["KC_DB_MTLS"], "put sslcert and sslkey, as PEM files, into the database URL"),
+    (&["-Dhttp.proxy", "-Dhttps.proxy", "-DsocksProxy"], "set HTTPS_PROXY"),
+    (
+        &["-Dkeycloak.migration", "-Dkeycloak.import", "KEYCLOAK_IMPORT", "KC_IMPORT"],
+        "use --import-realm or `keyraft import`",
+    ),
+    (
+        &["KEYCLOAK_USER", "KEYCLOAK_PASSWORD"],
+        "set KC_BOOTSTRAP_ADMIN_USERNAME and KC_BOOTSTRAP_ADMIN_PASSWORD",
+    ),
+    (&["DB_ADDR", "DB_VENDOR"], "set KC_DB_URL"),
+];
+
+/// An option or file of Keycloak that sets no setting.
+pub(crate) struct Ignored {
+    /// The name as it was written.
+    pub(super) label: String,
+    /// The name as a variable; empty for a file, and for an option whose value does not count.
+    pub(super) variable: String,
+    /// The value, which may be a secret.
+    pub(super) text: String,
+    advice: String,
+}
+
+impl fmt::Debug for Ignored {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.label)
+    }
+}
+
+impl Ignored {
+    /// Something that is ignored for a reason of its own.
+    pub(crate) fn new(label: &str, reason: &str) -> Self {
+        Self {
+            label: label.to_owned(),
+            variable: String::new(),
+            text: String::new(),
+            advice: reason.to_owned(),
+        }
+    }
+
+    /// An option that no setting reads.
+    pub(super) fn option(label: &str, variable: &str, text: String) -> Self {
+        Self {
+            variable: variable.to_owned(),
+            text,
+            ..Self::new(label, &advice(variable).unwrap_or_default())
+        }
+    }
+}
+
+fn advice(variable: &str) -> Option<String> {
+    let option = variable.strip_prefix("KC_").map(|option| option.to_ascii_lowercase().replace('_', "-"));
+    if option.is_some_and(|option| !is_option(&option)) {
+        let known = fields().flat_map(|field| field.keycloak);
+        let nearest = known.map(|known| (damerau_levenshtein(variable, known), known)).min();
+        if let Some((0..=2, known)) = nearest {
+            return Some(format!("did you mean {known}?"));
+        }
+    }
+    let row = ADVICE.iter().find(|(prefixes, _)| prefixes.iter().any(|prefix| variable.starts_with(prefix)));
+    row.map(|(_, advice)| (*advice).to_owned())
+}
+
+/// The option's entry from the strongest layer.
+pub(super) fn effective<'a>(ignored: &'a [Ignored], variable: &str) -> Option<&'a Ignored> {
+    ignored.iter().rfind(|option| option.variable == variable && !option.text.trim().is_empty())
+}
+
+/// The warning, with the options grouped by their advice. It contains no values.
+pub(crate) fn warning(ignored: &[Ignored]) -> Option<String> {
+    let mut options: Vec<_> = ignored.iter().filter(|option| !features::is_applied(option)).collect();
+    options.sort_by_key(|option| (&option.advice, &option.label));
+    options.dedup_by_key(|option| option.label.clone());
+    let groups = options.chunk_by(|one, other| one.advice == other.advice).map(|group| {
+        let labels = group.iter().map(|option| option.label.as_str()).collect::<Vec<_>>().join(", ");
+        if group[0].advice.is_empty() { labels } else { format!("{labels} ({})", group[0].advice) }
+    });
+    let groups: Vec<_> = groups.collect();
+    (!groups.is_empty()).then(|| format!("ignored Keycloak options: {}", groups.join("; ")))
+}

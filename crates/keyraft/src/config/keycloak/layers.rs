@@ -1,0 +1,252 @@
+//! Collects Keycloak's options from `keycloak.conf`, system properties, variables and flags, and applies them.
+
+use std::path::{Path, PathBuf};
+
+use super::{
+    expression::{self, Found},
+    ignored::Ignored,
+    properties, upper_snake_case, variable_of,
+};
+use crate::config::{
+    Problem, Sources,
+    section::Field,
+    sources::{Origin, Values, fields, read_config_file, secret_file},
+    unknown::is_service_link,
+};
+
+/// Variables that Keycloak's script passes to Java. They may contain `-Dkc.…`.
+const JAVA_OPTIONS: [&str; 2] = ["JAVA_OPTS", "JAVA_OPTS_APPEND"];
+/// Variables of Keycloak, mostly of version 16 and earlier, that have no `KC_` prefix and no setting.
+const UNPREFIXED: [&str; 8] = [
+    "DB_ADDR",
+    "DB_VENDOR",
+    "JAVA_OPTS_KC_HEAP",
+    "KEYCLOAK_FRONTEND_URL",
+    "KEYCLOAK_IMPORT",
+    "KEYCLOAK_PASSWORD",
+    "KEYCLOAK_USER",
+    "PROXY_ADDRESS_FORWARDING",
+];
+const CONFIG_FILE: &str = "KC_CONFIG_FILE";
+
+/// A source of options. A later one overrides an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Layer {
+    /// `keycloak.conf`.
+    File,
+    /// `-Dkc.http-port=8081`.
+    Properties,
+    /// `KC_*` and `KCRAW_*`.
+    Variables,
+    /// The command line.
+    Flags,
+}
+
+/// One option as the operator wrote it.
+struct Given {
+    /// The name as a variable; see [`variable_of`].
+    variable: String,
+    /// The name as it was written, for messages.
+    label: String,
+    text: String,
+    origin: Origin,
+    layer: Layer,
+    /// Whether `${…}` in the text is no expression.
+    is_raw: bool,
+}
+
+/// All options of one start.
+pub(crate) struct Options<'a> {
+    given: Vec<Given>,
+    /// Java system properties, for expressions.
+    properties: Vec<(&'a str, &'a str)>,
+    environment: &'a [(String, String)],
+    home: Option<&'a Path>,
+}
+
+impl<'a> Options<'a> {
+    /// Collects the options. `file` is a `keycloak.conf` that the command line names.
+    pub(crate) fn collect(
+        sources: &'a Sources,
+        file: Option<&Path>,
+        home: Option<&'a Path>,
+        problems: &mut Vec<Problem>,
+    ) -> Self {
+        let mut options =
+            Self { given: Vec::new(), properties: Vec::new(), environment: &sources.environment, home };
+        options.collect_variables(problems);
+        for argument in &sources.keycloak_arguments {
+            options.collect_argument(argument);
+        }
+        options.given.sort_by_key(|given| given.layer);
+        let named = options.given.extract_if(.., |given| given.variable == CONFIG_FILE).last();
+        let default = || Some(home?.join("conf/keycloak.conf")).filter(|path| path.exists());
+        let file = file.map(Path::to_owned).or_else(|| named.map(|given| PathBuf::from(given.text)));
+        if let Some(path) = file.or_else(default) {
+            options.collect_file(&path, problems);
+        }
+        options.given.retain(|given| !given.text.trim().is_empty());
+        options.given.sort_by_key(|given| given.layer);
+        options
+    }
+
+    fn collect_variables(&mut self, problems: &mut Vec<Problem>) {
+        let environment = self.environment;
+        for (name, text) in
+            environment.iter().filter(|(name, text)| !text.is_empty() && !is_service_link(name, text))
+        {
+            let raw = name.strip_prefix("KCRAW_");
+            if let Some(option) = raw.filter(|option| self.variable(&format!("KC_{option}")).is_some()) {
+                problems.push(Problem::new(
+                    name,
+                    format!("is set, and so is KC_{option}"),
+                    "Keep one of the two.",
+                ));
+            }
+            let option = raw.or_else(|| name.strip_prefix("KC_"));
+            let variable = match option {
+                Some(option) => variable_of(self.variable(&format!("KCKEY_{option}")).unwrap_or(option)),
+                None if JAVA_OPTIONS.contains(&name.as_str()) => {
+                    let words = text.split_whitespace().filter(|word| word.starts_with("-D"));
+                    words.for_each(|word| self.collect_argument(word));
+                    name.clone()
+                }
+                None if is_unprefixed_option(name) => name.clone(),
+                None => continue,
+            };
+            self.given.push(Given {
+                variable,
+                label: name.clone(),
+                text: text.clone(),
+                origin: Origin::Environment(name.clone()),
+                layer: Layer::Variables,
+                is_raw: raw.is_some() || option.is_none(),
+            });
+        }
+    }
+
+    fn collect_argument(&mut self, argument: &'a str) {
+        let (label, text) = argument.split_once('=').unwrap_or((argument, "true"));
+        let (variable, origin, layer) = if let Some(property) = label.strip_prefix("-D") {
+            self.properties.push((property, text));
+            let variable = property.strip_prefix("kc.").map_or_else(|| label.to_owned(), variable_of);
+            (variable, Origin::Property(property.to_owned()), Layer::Properties)
+        } else {
+            let option = label.trim_start_matches('-');
+            (variable_of(option), Origin::Flag(option.to_owned()), Layer::Flags)
+        };
+        let (label, text) = (label.to_owned(), text.to_owned());
+        self.given.push(Given { variable, label, text, origin, layer, is_raw: false });
+    }
+
+    fn collect_file(&mut self, path: &Path, problems: &mut Vec<Problem>) {
+        let text = read_config_file(path, problems).unwrap_or_default();
+        for property in properties::parse(&text) {
+            let origin = Origin::File(path.to_owned(), property.line);
+            self.given.push(Given {
+                variable: variable_of(&property.key),
+                label: format!("{} in {origin}", property.key),
+                text: property.value,
+                origin,
+                layer: Layer::File,
+                is_raw: false,
+            });
+        }
+    }
+
+    /// Sets the settings that a layer has options for, and notes its other options as ignored.
+    pub(crate) fn apply(&self, layer: Layer, values: &mut Values, problems: &mut Vec<Problem>) {
+        let layer: Vec<_> = self.given.iter().filter(|given| given.layer == layer).collect();
+        let find = |variable: &str| layer.iter().rfind(|given| given.variable == variable).copied();
+        for field in fields() {
+            // Weakest first.
+            for variable in field.keycloak.iter().rev() {
+                match (find(variable), field.keycloak_file(variable).and_then(|variable| find(&variable))) {
+                    (Some(given), file) => {
+                        self.set(field, given, values);
+                        values.ignored.extend(file.map(|file| {
+                            Ignored::new(&file.label, "the secret itself is set too, and takes precedence")
+                        }));
+                    }
+                    (None, Some(file)) => {
+                        let path = self.expand(&file.text).unwrap_or_else(|| file.text.clone());
+                        if let Some(text) = secret_file(&field.key(), &path, &file.origin, problems) {
+                            values.put(field, text, file.origin.clone());
+                        }
+                    }
+                    (None, None) => {}
+                }
+            }
+        }
+        for given in layer.into_iter().filter(|given| !is_read(&given.variable)) {
+            let text = if given.is_raw { Some(given.text.clone()) } else { self.expand(&given.text) };
+            values.ignored.push(Ignored::option(&given.label, &given.variable, text.unwrap_or_default()));
+        }
+    }
+
+    /// Sets a setting from its own flag, which has expressions if it is also Keycloak's.
+    pub(crate) fn apply_flag(&self, field: &Field, text: &str, values: &mut Values) {
+        let (variable, origin) = (variable_of(&field.flag()), Origin::Flag(field.flag()));
+        let is_raw = !field.keycloak.contains(&variable.as_str());
+        let (label, text) = (origin.to_string(), text.to_owned());
+        self.set(field, &Given { variable, label, text, origin, layer: Layer::Flags, is_raw }, values);
+    }
+
+    fn set(&self, field: &Field, given: &Given, values: &mut Values) {
+        // Earlier releases took variables and flags literally, and a password may contain `$$` or `${` by chance.
+        let may_be_literal = given.layer != Layer::File;
+        let text = if given.is_raw {
+            given.text.clone()
+        } else if may_be_literal && !given.text.contains("${") {
+            if given.text.contains("$$") {
+                values.ambiguous.push(given.label.clone());
+            }
+            given.text.clone()
+        } else if let Some(text) = self.expand(&given.text) {
+            text
+        } else if may_be_literal && field.secret {
+            values.ambiguous.push(given.label.clone());
+            given.text.clone()
+        } else {
+            return values.ignored.push(Ignored::new(&given.label, "a ${…} in it has no value"));
+        };
+        values.put(field, text, given.origin.clone());
+    }
+
+    fn expand(&self, text: &str) -> Option<String> {
+        expression::expand(text, &|name| self.find(name))
+    }
+
+    fn find(&self, name: &str) -> Option<Found<'_>> {
+        if let Some(home) = self.home.filter(|_| name == "kc.home.dir") {
+            return home.to_str().map(Found::Literal);
+        }
+        let option = name.strip_prefix("kc.").map(variable_of);
+        if let Some(given) = self.given.iter().rfind(|given| Some(&given.variable) == option.as_ref()) {
+            return Some(if given.is_raw { Found::Literal(&given.text) } else { Found::Option(&given.text) });
+        }
+        let property = self.properties.iter().rfind(|(known, _)| *known == name).map(|(_, text)| *text);
+        let variable = || self.variable(name).or_else(|| self.variable(&upper_snake_case(name)));
+        property.or_else(variable).map(Found::Literal)
+    }
+
+    fn variable(&self, name: &str) -> Option<&'a str> {
+        self.environment
+            .iter()
+            .find(|(known, text)| known == name && !text.is_empty())
+            .map(|(_, text)| text.as_str())
+    }
+}
+
+fn is_unprefixed_option(name: &str) -> bool {
+    UNPREFIXED.contains(&name) || name.starts_with("QUARKUS_") || is_read(name)
+}
+
+/// Whether a setting reads this variable.
+fn is_read(variable: &str) -> bool {
+    fields().any(|field| {
+        let matches =
+            |known: &&str| *known == variable || field.keycloak_file(known).as_deref() == Some(variable);
+        field.keycloak.iter().any(matches)
+    })
+}

@@ -1,0 +1,77 @@
+//! Hides the endpoints of Keycloak features that the operator disabled.
+
+use std::sync::Arc;
+
+use axum::{
+    Router,
+    extract::Request,
+    middleware::{Next, from_fn},
+};
+use keyraft_web::{accept, failure};
+use percent_encoding::percent_decode_str;
+
+/// A feature of Keycloak that can be disabled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Feature {
+    /// The account pages.
+    Account,
+    /// The account REST API, and the pages with it.
+    AccountApi,
+    /// The admin REST API.
+    AdminApi,
+    /// The device authorization grant (RFC 8628).
+    DeviceFlow,
+    /// Signing in as another user through the admin REST API.
+    Impersonation,
+}
+
+impl Feature {
+    /// Every feature.
+    pub(crate) const ALL: [Self; 5] =
+        [Self::Account, Self::AccountApi, Self::AdminApi, Self::DeviceFlow, Self::Impersonation];
+
+    /// The name in Keycloak's options.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Account => "account",
+            Self::AccountApi => "account-api",
+            Self::AdminApi => "admin-api",
+            Self::DeviceFlow => "device-flow",
+            Self::Impersonation => "impersonation",
+        }
+    }
+
+    fn serves(self, path: &[&str], wants_page: bool) -> bool {
+        match (self, path) {
+            (Self::Account, ["realms", _, "account", rest @ ..]) => wants_page || rest == ["devices"],
+            (Self::AccountApi, ["realms", _, "account", ..])
+            | (Self::AdminApi, ["admin", ..])
+            | (
+                Self::DeviceFlow,
+                ["realms", _, "device", ..] | ["realms", _, "protocol", _, "auth", "device", ..],
+            )
+            | (Self::Impersonation, ["admin", "realms", _, "users", _, "impersonation", ..]) => true,
+            _ => false,
+        }
+    }
+}
+
+/// Answers 404 on the routes of the disabled features.
+pub(crate) fn hide(router: Router, disabled: &[Feature]) -> Router {
+    if disabled.is_empty() {
+        return router;
+    }
+    let disabled: Arc<[Feature]> = disabled.into();
+    router.layer(from_fn(move |request: Request, next: Next| {
+        let is_hidden = is_hidden(&disabled, &request);
+        async move { if is_hidden { failure::not_found(request).await } else { next.run(request).await } }
+    }))
+}
+
+fn is_hidden(disabled: &[Feature], request: &Request) -> bool {
+    // Prevents a bypass by percent-encoding: the admin API decodes segments before it matches them.
+    let segments = request.uri().path().split('/').filter(|segment| !segment.is_empty());
+    let decoded: Vec<_> = segments.map(|segment| percent_decode_str(segment).decode_utf8_lossy()).collect();
+    let path: Vec<&str> = decoded.iter().map(AsRef::as_ref).collect();
+    disabled.iter().any(|feature| feature.serves(&path, accept::names_html(request.headers())))
+}
