@@ -90,7 +90,7 @@ pub(crate) async fn first_start(
 }
 
 fn waiting(config: &Config) -> anyhow::Result<Vec<Source>> {
-    let folder = config.general.data_dir.join("import");
+    let folder = config.general.import_folder();
     if folder.is_dir() {
         return Ok(files::open(&folder, placeholders(config).as_ref(), &Progress::default())?);
     }
