@@ -3,6 +3,8 @@
 #   docker build --file docker/Dockerfile --tag keyraft:0.1.0 .
 #   docker run --rm --publish 8080:8080 --volume keyraft:/var/lib/keyraft keyraft:0.1.0 start-dev
 #
+# `/opt/keycloak` has the folders and the entry point that Compose files for Keycloak use.
+#
 # `--build-arg PGO=true` adds profile-guided optimization: a faster server for more than twice the build time.
 
 FROM rust:1.95-slim-bookworm AS build
@@ -28,20 +30,25 @@ RUN mkdir -p /image/usr/bin /image/usr/share/keyraft /image/etc/ssl/certs /image
  && cp /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ \
  && echo 'keyraft:x:65532:65532::/var/lib/keyraft:/usr/sbin/nologin' >/image/etc/passwd \
  && echo 'keyraft:x:65532:' >/image/etc/group \
- && chmod 1777 /image/tmp && chmod 700 /data/keyraft
+ && mkdir -p /image/opt/keycloak/bin /image/opt/keycloak/conf /keycloak/data \
+ && ln -s /usr/bin/keyraft /image/opt/keycloak/bin/kc.sh \
+ && chmod 1777 /image/tmp && chmod 770 /data/keyraft /keycloak/data
 
 FROM scratch
 COPY --from=build /image/ /
 # A folder that is there already keeps its owner, so this one comes as a part of another.
-COPY --from=build --chown=65532:65532 /data/ /var/lib/
+# Group 0 may write too: Compose files for Keycloak set `user: 1000:0`, and OpenShift assigns that group.
+COPY --from=build --chown=65532:0 /data/ /var/lib/
+COPY --from=build --chown=65532:0 /keycloak/ /opt/keycloak/
 LABEL org.opencontainers.image.title="Keyraft" \
       org.opencontainers.image.description="A single sign-on identity server on Keycloak's wire." \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.keyraft.sbom="/usr/share/keyraft/sbom.json"
-ENV PATH=/usr/bin KEYRAFT_DATA_DIR=/var/lib/keyraft
+ENV PATH=/usr/bin KEYRAFT_DATA_DIR=/var/lib/keyraft KEYRAFT_KEYCLOAK_HOME=/opt/keycloak
 USER 65532:65532
 WORKDIR /var/lib/keyraft
 VOLUME /var/lib/keyraft
 EXPOSE 8080 8443 9000 7900
+HEALTHCHECK --interval=10s --timeout=5s --start-period=5m CMD ["/usr/bin/keyraft", "health"]
 ENTRYPOINT ["/usr/bin/keyraft"]
 CMD ["start"]
