@@ -39,14 +39,16 @@ fn keycloaks_other_commands_take_its_options() -> Result<()> {
         ("start --help-all", 0, "--truststore-paths"),
         ("start-dev --dry-run --cache=local", 0, "ignored Keycloak options: --cache"),
         ("import --optimized --db dev-mem --file shop.json", 0, "shop"),
+        ("import --data-dir=kept --file shop.json", 0, "shop"),
         (
-            "export --optimized --verbose --db=dev-mem --dir out",
+            "export --optimized --verbose --data-dir=kept --dir out",
             0,
             "ignored Keycloak options: --optimized, --verbose",
         ),
         ("health", 1, "no server has finished starting"),
     ] {
-        let (ended_with, said) = ended(binary().args(line.split(' ')).current_dir(folder.path()))?;
+        let (ended_with, said) =
+            ended(binary().args(line.split(' ')).envs(PRODUCTION).current_dir(folder.path()))?;
         assert!(ended_with == Some(code) && said.contains(text), "{line}: {ended_with:?} {said}");
     }
     assert!(!folder.path().join("data").exists(), "dev-mem keeps nothing");

@@ -72,6 +72,7 @@ async fn a_database_without_tls_needs_only_the_line_in_the_message() -> Result<(
     // In capitals the name does not count as local, so it stands for a Compose service.
     let jdbc = format!("jdbc:postgresql://LOCALHOST:{}{}", url.port().unwrap_or(5432), url.path());
     let mut settings = vec![
+        ("KEYRAFT_DATA_DIR", folder.path().to_str().context("a path")?),
         ("KC_DB", "postgres"),
         ("KC_DB_URL", jdbc.as_str()),
         ("KC_DB_USERNAME", url.username()),
@@ -85,7 +86,7 @@ async fn a_database_without_tls_needs_only_the_line_in_the_message() -> Result<(
     let mut command = binary();
     command.args(["start", "--http-host=127.0.0.1", "--http-port=0", "--http-management-port=0"]);
 
-    let (code, said) = ended(command.envs(settings.clone()).current_dir(folder.path()))?;
+    let (code, said) = ended(command.envs(settings.clone()))?;
 
     assert_eq!(code, Some(2), "{said}");
     drop(Keyraft::start_with(BINARY, &["start-dev"], &settings).await?);
