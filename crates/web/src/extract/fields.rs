@@ -39,6 +39,17 @@ impl Fields {
         (fields.len() <= MAX_FIELDS).then_some(Self(fields))
     }
 
+    /// Repairs the names in a URL that a script copied from HTML with its `&amp;` left in, which Keycloak accepts.
+    #[must_use]
+    pub fn without_html_escapes(mut self) -> Self {
+        for (name, _) in &mut self.0 {
+            if let Some(plain) = name.strip_prefix("amp;") {
+                *name = plain.to_owned();
+            }
+        }
+        self
+    }
+
     /// The first value of that name. An empty value is a value.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(found, _)| found == name).map(|(_, value)| value.as_str())
