@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{ClientView, UserRecord};
+use keyraft_model::UserId;
 use keyraft_oidc::backchannel;
 use serde_json::{Value, json};
 
@@ -35,6 +36,27 @@ async fn shown(cx: &Context, record: &UserRecord, sessions: &[Arc<UserSession>])
     let shown =
         sessions.iter().map(|session| representation::session(session, &record.user.username, &names));
     Ok(Reply::Json(shown.collect::<Value>()))
+}
+
+/// Adds `lastSignInTimestamp` to one shown user or a list of them, if the query has `lastSignIn=true`.
+///
+/// It is opt-in because Keycloak's Java client rejects a `UserRepresentation` with an unknown field.
+pub(crate) async fn with_last_sign_in(cx: &Context, mut shown: Value) -> Result<Reply, Error> {
+    if cx.query.flag("lastSignIn") == Some(true) {
+        let users = match &mut shown {
+            Value::Array(users) => users.as_mut_slice(),
+            user => std::slice::from_mut(user),
+        };
+        let ids: Vec<UserId> =
+            users.iter().map(|user| user["id"].as_str().unwrap_or_default().into()).collect();
+        let times = cx.core.last_sign_ins(&cx.realm.realm.id, &ids).await?;
+        for (user, id) in users.iter_mut().zip(&ids) {
+            if let Some(at) = times.get(id) {
+                user["lastSignInTimestamp"] = at.0.into();
+            }
+        }
+    }
+    Ok(Reply::Json(shown))
 }
 
 /// `POST …/logout`: every session but offline ones, as in Keycloak; access tokens that are out count for nothing

@@ -69,7 +69,7 @@ pub(crate) async fn listed(cx: &Context, users: &[User], access: bool) -> Result
         }
         Value::Object(user)
     });
-    Ok(Reply::Json(shown.collect()))
+    crate::user_sessions::with_last_sign_in(cx, shown.collect()).await
 }
 
 /// The ids of `search=id:a b`.
@@ -190,7 +190,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
         representation::put(&mut shown, "userProfileMetadata", profile.metadata(Editor::Admin, editable));
     }
     representation::put(&mut shown, "access", representation::access(&cx.authority));
-    Ok(Reply::Json(shown.into()))
+    crate::user_sessions::with_last_sign_in(&cx, shown.into()).await
 }
 
 /// `PUT users/{user-id}`.
