@@ -54,6 +54,7 @@ impl Backing for Rows {
             let mut stored = sessions::Batch {
                 position: of_version(batch.position),
                 flushed: of_version(batch.flushed),
+                sign_ins: batch.rows.iter().filter_map(crate::sign_ins::of_row).collect(),
                 ..sessions::Batch::default()
             };
             batch.rows.into_iter().for_each(|row| put(&mut stored, row));

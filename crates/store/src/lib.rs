@@ -98,6 +98,7 @@ pub fn statements() -> Vec<Sql> {
         sessions::ALL[1],
         sessions::ALL[2],
         sessions::ALL[3],
+        sessions::sign_ins::ALL,
     ];
     let mut all = families.concat();
     all.extend(sessions::composed());

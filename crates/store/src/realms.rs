@@ -46,11 +46,13 @@ statements! {
     SWEEP_ORG = "DELETE FROM org WHERE realm_id = $1";
     SWEEP_ORG_DOMAIN = "DELETE FROM org_domain WHERE realm_id = $1";
     SWEEP_ORG_INVITATION = "DELETE FROM org_invitation WHERE realm_id = $1";
+    SWEEP_SIGN_IN = "DELETE FROM server_state WHERE doc = $1 \
+                     AND name >= ('sign-in/' || $1 || '/') AND name < ('sign-in/' || $1 || '0')";
     SWEEP_EVENT = "DELETE FROM event WHERE realm_id = $1";
     SWEEP_ADMIN_EVENT = "DELETE FROM admin_event WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 22] = [
+const SWEEPS: [Sql; 23] = [
     SWEEP_COUNT,
     SWEEP_SHORTLIST,
     SWEEP_NAMING,
@@ -71,6 +73,7 @@ const SWEEPS: [Sql; 22] = [
     SWEEP_ORG,
     SWEEP_ORG_DOMAIN,
     SWEEP_ORG_INVITATION,
+    SWEEP_SIGN_IN,
     SWEEP_EVENT,
     SWEEP_ADMIN_EVENT,
 ];

@@ -1,4 +1,6 @@
 //! Small documents of the server itself, such as who formed the cluster; written by compare-and-swap.
+//!
+//! Names that begin with `sign-in/` belong to [`crate::sessions::last_sign_ins`].
 
 use crate::{Db, Error, Source, Tx, Versioned, source::args, sql::statements};
 

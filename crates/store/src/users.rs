@@ -232,6 +232,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
         namings::note(tx, realm, [names]).await?;
         count_up(tx, realm, id, -1).await?;
     }
+    crate::sessions::sign_ins::delete(tx, realm, id).await?;
     tx.changed(Kind::User, realm.as_str(), id.as_str(), Some(Tx::first_ver()));
     Ok(true)
 }

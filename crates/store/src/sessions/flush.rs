@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use super::{BUCKETS, DeliveryRow, FenceRow, SessionRow, Version, bucket, fences};
+use super::{BUCKETS, DeliveryRow, FenceRow, SessionRow, SignIn, Version, bucket, fences, sign_ins};
 use crate::{
     Db, Error, Source, Sql, Tx,
     source::{Arg, args},
@@ -43,6 +43,8 @@ pub struct Batch {
     pub fences: Vec<FenceRow>,
     /// Sessions and ends of sessions; each handle and kind at most once.
     pub sessions: Vec<SessionRow>,
+    /// The sign-ins that began or renewed the live ones among `sessions`.
+    pub sign_ins: Vec<SignIn>,
     /// Logout notices.
     pub deliveries: Vec<DeliveryRow>,
     /// Up to where the log is flushed with this batch, as far as its writer knows.
@@ -73,6 +75,7 @@ pub async fn flush(db: &Db, batch: &Batch) -> Result<Flushed, Error> {
         for fence in &batch.fences {
             fences::put(&tx, fence).await?;
         }
+        sign_ins::put(&tx, batch).await?;
         put_sessions(&tx, &batch.sessions).await?;
         put_clients(&tx, &batch.sessions).await?;
         for delivery in &batch.deliveries {
@@ -192,7 +195,7 @@ pub(super) fn insert_clients() -> Sql {
 }
 
 /// An INSERT of one row of `columns` parameters as one of `rows` rows.
-fn repeated(text: &str, columns: usize, rows: usize) -> String {
+pub(super) fn repeated(text: &str, columns: usize, rows: usize) -> String {
     let row = |row: usize| {
         let names = (1..=columns).map(|column| format!("${}", row * columns + column));
         format!("({})", names.collect::<Vec<_>>().join(", "))

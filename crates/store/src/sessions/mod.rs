@@ -8,6 +8,7 @@ mod fences;
 mod flush;
 mod load;
 mod reap;
+pub(crate) mod sign_ins;
 
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
@@ -16,6 +17,7 @@ pub use self::{
     flush::{Batch, Flushed, flush},
     load::{Page, find, list_deliveries, list_of_client, list_of_realm, list_of_user, position, versions},
     reap::{Reaped, reap},
+    sign_ins::{SignIn, last_sign_ins},
 };
 use crate::{Error, Sql, source::Row};
 
@@ -84,8 +86,14 @@ pub struct DeliveryRow {
 pub(crate) const ALL: [&[Sql]; 4] = [fences::ALL, flush::ALL, load::ALL, reap::ALL];
 
 /// Statements of many rows, whose texts are put together at run time.
-pub(crate) fn composed() -> [Sql; 3] {
-    [flush::upsert_many(), flush::upsert_few(), flush::insert_clients()]
+pub(crate) fn composed() -> [Sql; 5] {
+    [
+        flush::upsert_many(),
+        flush::upsert_few(),
+        flush::insert_clients(),
+        sign_ins::put_many(),
+        sign_ins::put_few(),
+    ]
 }
 
 /// Spread over this many ranges, so that sessions of one moment do not all land in one place.

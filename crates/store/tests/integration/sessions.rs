@@ -236,3 +236,57 @@ async fn a_notice_is_listed_until_it_is_settled() {
         assert_eq!(reaped.deliveries, 2);
     }
 }
+
+#[tokio::test]
+async fn the_last_sign_in_only_moves_forward_and_goes_with_its_realm() {
+    for fresh in support::each().await {
+        let db = &fresh.db;
+        // 31 users fill one statement of each size.
+        let users: Vec<keyraft_model::UserId> = (0..31).map(|number| format!("u{number}").into()).collect();
+        let all = |realm: &str, at| -> Vec<_> {
+            users
+                .iter()
+                .map(|user| sessions::SignIn { realm: realm.into(), user: user.clone(), at })
+                .collect()
+        };
+        let times = async |realm: &str| {
+            let found = sessions::last_sign_ins(db, &realm.into(), &users).await.expect("reads");
+            found.into_values().collect::<Vec<_>>()
+        };
+        let (earlier, later) = (UnixMs(NOON.0 - 1), UnixMs(NOON.0 + 1));
+
+        for sign_ins in [
+            all("lab", NOON),
+            [all("lab", later), all("lab", NOON)].concat(),
+            all("lab", earlier),
+            all("lab/2", NOON),
+        ] {
+            sessions::flush(db, &Batch { sign_ins, ..Batch::default() }).await.expect("flushes");
+        }
+        assert_eq!(times("lab").await, [later; 31]);
+
+        db.write(async |tx| keyraft_store::realms::delete_whole(&tx, &"lab".into()).await)
+            .await
+            .expect("deletes");
+        assert_eq!(times("lab").await, []);
+        assert_eq!(times("lab/2").await, [NOON; 31]);
+    }
+}
+
+#[tokio::test]
+async fn an_ended_session_counts_as_a_sign_in_only_if_it_was_never_flushed() {
+    for fresh in support::each().await {
+        let db = &fresh.db;
+        let alice = async || {
+            let found = sessions::last_sign_ins(db, &"lab".into(), &["alice".into()]).await.expect("reads");
+            found.into_values().next()
+        };
+
+        put(db, &[alices("impersonated", 1)]).await;
+        put(db, &[ended("impersonated", 2)]).await;
+        assert_eq!(alice().await, None);
+
+        put(db, &[ended("brief", 3)]).await;
+        assert_eq!(alice().await, Some(NOON));
+    }
+}

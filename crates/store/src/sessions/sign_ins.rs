@@ -1,0 +1,129 @@
+//! The time of each user's last sign-in, written in the same transaction as the session that it began.
+//!
+//! The times are rows of `server_state`, which earlier releases do not read: `name` identifies the user, `doc` is the
+//! realm's id and `ver` the time. They are kept apart from the user's row so that a sign-in invalidates no cache.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    sync::LazyLock,
+};
+
+use keyraft_model::{RealmId, UnixMs, UserId};
+
+use super::{Batch, flush::repeated};
+use crate::{
+    Error, Source, Sql, Tx,
+    source::{Arg, args},
+    sql::statements,
+};
+
+statements! {
+    PUT = "INSERT INTO server_state (name, doc, ver) VALUES ($1, $2, $3) \
+           ON CONFLICT (name) DO UPDATE SET ver = excluded.ver WHERE server_state.ver < excluded.ver";
+    FIND = "SELECT name, ver FROM server_state WHERE name IN ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, \
+            $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, $24, $25)";
+    DELETE = "DELETE FROM server_state WHERE name = $1";
+    STORED_SESSIONS = "SELECT sid FROM user_session WHERE sid IN ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, \
+                       $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, $24, $25)";
+}
+
+/// The number of rows that a statement reads or writes at most.
+const ROWS: usize = 25;
+/// The number of rows of a smaller write.
+const FEW: usize = 5;
+const COLUMNS: usize = 3;
+
+/// A sign-in of a user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SignIn {
+    /// The user's realm.
+    pub realm: RealmId,
+    /// The user.
+    pub user: UserId,
+    /// The time of the sign-in.
+    pub at: UnixMs,
+}
+
+/// The last sign-in of those of `users` who have signed in.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn last_sign_ins(
+    on: &impl Source,
+    realm: &RealmId,
+    users: &[UserId],
+) -> Result<HashMap<UserId, UnixMs>, Error> {
+    let mut found = HashMap::new();
+    for users in users.chunks(ROWS) {
+        let names: HashMap<_, _> = users.iter().map(|user| (name(realm, user), user)).collect();
+        for row in on.rows(FIND, padded(names.keys().map(String::as_str))).await? {
+            if let Some(&user) = names.get(&row.text(FIND, 0)?) {
+                found.insert(user.clone(), UnixMs(row.int(FIND, 1)?));
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Deletes the time of a user who is being deleted.
+pub(crate) async fn delete(tx: &Tx, realm: &RealmId, user: &UserId) -> Result<(), Error> {
+    tx.exec(DELETE, args![&name(realm, user)]).await.map(drop)
+}
+
+/// Writes the sign-ins of a batch; a time never moves back. Must run before the batch's sessions are written.
+pub(super) async fn put(tx: &Tx, batch: &Batch) -> Result<(), Error> {
+    let brief = of_brief_sessions(tx, batch).await?;
+    // One statement must not update a row twice.
+    let mut latest = BTreeMap::new();
+    for SignIn { realm, user, at } in batch.sign_ins.iter().chain(&brief) {
+        let (_, known) = latest.entry(name(realm, user)).or_insert((realm, *at));
+        *known = (*known).max(*at);
+    }
+    let rows: Vec<_> = latest.iter().map(|(name, (realm, at))| args![name, realm.as_str(), at.0]).collect();
+    let mut rest = rows.as_slice();
+    for (sql, count) in [(put_many(), ROWS), (put_few(), FEW), (PUT, 1)] {
+        let pieces = rest.chunks_exact(count);
+        rest = pieces.remainder();
+        for piece in pieces {
+            tx.exec(sql, piece.concat()).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The starts of the sessions that ended before their first flush, and so never came as a [`SignIn`].
+async fn of_brief_sessions(tx: &Tx, batch: &Batch) -> Result<Vec<SignIn>, Error> {
+    let ended: Vec<_> = batch.sessions.iter().filter(|row| row.doc.is_none()).collect();
+    let mut stored = HashSet::new();
+    for rows in ended.chunks(ROWS) {
+        for row in tx.rows(STORED_SESSIONS, padded(rows.iter().map(|row| row.sid.as_str()))).await? {
+            stored.insert(row.text(STORED_SESSIONS, 0)?);
+        }
+    }
+    let brief = ended.into_iter().filter(|row| !stored.contains(&row.sid));
+    Ok(brief
+        .map(|row| SignIn { realm: row.realm.clone(), user: row.user.clone(), at: row.started })
+        .collect())
+}
+
+/// The row's name. The sweep of a deleted realm relies on this form.
+fn name(realm: &RealmId, user: &UserId) -> String {
+    format!("sign-in/{realm}/{user}")
+}
+
+/// Exactly [`ROWS`] arguments, filled up with a key that no row has.
+fn padded<'a>(keys: impl Iterator<Item = &'a str>) -> Vec<Arg> {
+    keys.chain(std::iter::repeat("")).take(ROWS).map(Arg::from).collect()
+}
+
+/// [`PUT`] for [`ROWS`] rows at once.
+pub(super) fn put_many() -> Sql {
+    static TEXT: LazyLock<String> = LazyLock::new(|| repeated(PUT.text, COLUMNS, ROWS));
+    Sql::new("keyraft_store::sessions::sign_ins::PUT_MANY", &TEXT)
+}
+
+/// [`PUT`] for [`FEW`] rows at once.
+pub(super) fn put_few() -> Sql {
+    static TEXT: LazyLock<String> = LazyLock::new(|| repeated(PUT.text, COLUMNS, FEW));
+    Sql::new("keyraft_store::sessions::sign_ins::PUT_FEW", &TEXT)
+}
