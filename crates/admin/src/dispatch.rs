@@ -49,7 +49,12 @@ pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Respons
     };
     let foreign = bearer::foreign_origin(&origin, &parts.headers).cloned();
     let response = match let_in(&oidc, &origin, &parts).await {
-        Err(error) => return error.into_response(),
+        Err(error) => {
+            let response = error.into_response();
+            // A 401 reveals nothing, and a script must be able to read it to know that its token has expired.
+            let foreign = foreign.filter(|_| response.status() == StatusCode::UNAUTHORIZED);
+            return opened(response, foreign);
+        }
         Ok(bearer) => answer(&oidc, origin, bearer, parts, body).await,
     };
     opened(response.unwrap_or_else(Error::into_response), foreign)
@@ -64,7 +69,7 @@ async fn let_in(oidc: &Oidc, origin: &RequestOrigin, parts: &Parts) -> Result<Be
     })
 }
 
-/// Lets the script of an allowed origin read the answer; others never get this far.
+/// Lets scripts of `origin` read the response.
 fn opened(mut response: Response, origin: Option<HeaderValue>) -> Response {
     if let Some(origin) = origin {
         let headers = response.headers_mut();
@@ -120,6 +125,8 @@ async fn answer(
         origin,
     };
     let audit = audit::of(route, &context).await?;
+    let issuer = context.origin.issuer(&context.realm.realm);
+    let operation = |context| keyraft_core::logout::with_issuer(issuer, operation(context));
     let mut response = match audit {
         None => operation(context).await?,
         Some(audit) => {

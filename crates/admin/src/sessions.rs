@@ -1,6 +1,6 @@
 //! Ending sessions, and what went with it in clients of old.
 
-use keyraft_cluster::{command::FenceScope, session::Kind};
+use keyraft_cluster::session::Kind;
 use keyraft_oidc::backchannel;
 use serde_json::json;
 
@@ -31,11 +31,8 @@ pub(crate) async fn logout_all(cx: Context) -> Result<Reply, Error> {
     let now = cx.core.sessions.view().await?.now();
     let not_before = json!({ "notBefore": now.secs() }).as_object().cloned().unwrap_or_default();
     cx.core.update_realm(&cx.realm, &not_before, &cx.authority).await?;
-    cx.core
-        .sessions
-        .end_before(FenceScope::Realm(cx.realm.realm.id.clone()), &[Kind::Online, Kind::Offline])
-        .await?;
     let clients = cx.core.list_clients(&cx.realm, None, 0, None).await?;
+    cx.core.log_out_realm(&cx.realm.realm.id, &clients).await?;
     Ok(Reply::Json(tell(&cx, &clients, |_| Word::Logout(now.secs())).await?))
 }
 

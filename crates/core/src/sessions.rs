@@ -387,15 +387,12 @@ impl Sessions {
         self.write(Command::EndBefore { scope, kinds: kinds.to_vec() }).await.map(|_| ())
     }
 
-    /// Ends all online sessions of a user and returns what stood.
+    /// Ends all online sessions of a user without notifying clients.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn end_of_user(&self, realm: &RealmId, user: &UserId) -> Result<Vec<UserSession>, Error> {
-        let view = self.view_of_user(realm, user, Kind::Online).await?;
-        let stood = view.sessions_of_user(realm, user, Kind::Online);
-        self.end_before(FenceScope::User(realm.clone(), user.clone()), &[Kind::Online]).await?;
-        Ok(stood.into_iter().map(Arc::unwrap_or_clone).collect())
+    pub async fn end_online(&self, realm: &RealmId, user: &UserId) -> Result<(), Error> {
+        self.end_before(FenceScope::User(realm.clone(), user.clone()), &[Kind::Online]).await
     }
 
     /// Ends all online sessions of a user; the notices that are to follow are written by the same step. Of more sessions
@@ -467,27 +464,6 @@ impl Sessions {
         let push = PushRequest { realm, handle, client, value, lifespan };
         match self.write(Command::PushRequest(push)).await? {
             Outcome::Done { .. } => Ok(()),
-            other => Err(unexpected(&other)),
-        }
-    }
-
-    /// Takes it: once, for its own client.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn take_request(
-        &self,
-        realm: &RealmId,
-        handle: String,
-        client: &ClientUuid,
-    ) -> Result<Option<Vec<u8>>, Error> {
-        // Anybody can make a handle up, and must not fill the log with it.
-        if !self.view().await?.is_pushed(realm, &handle, client) {
-            return Ok(None);
-        }
-        let (realm, client) = (realm.clone(), client.clone());
-        match self.write(Command::TakePushed { realm, handle, client }).await? {
-            Outcome::Kept(value) => Ok(value),
             other => Err(unexpected(&other)),
         }
     }

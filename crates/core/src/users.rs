@@ -177,6 +177,9 @@ impl Core {
         if flag(given, "enabled") == Some(true) && attempts::policy(&realm.realm).is_some() {
             attempts::clear(&self.sessions, &realm.realm.id, Some(id)).await?;
         }
+        if flag(given, "enabled") == Some(false) {
+            self.log_out_disabled_user(realm, id).await?;
+        }
         Ok(())
     }
 

@@ -123,7 +123,7 @@ pub async fn end_user(core: &Core, realm: &RealmView, issuer: &str, user: &UserI
         }
     }
     if stood.is_empty() {
-        return core.sessions.end_of_user(of, user).await.map(drop);
+        return core.sessions.end_online(of, user).await;
     }
     // Whoever joins a session before it ends has lost it as well: who has no address is told nothing in the end.
     let notify = NoticeTo { issuer: issuer.to_owned(), clients: None };
@@ -185,7 +185,7 @@ async fn listeners<'a>(
 /// Where a client is told. One that has a front channel as well is told here too: browsers keep cookies from frames.
 fn address(client: &ClientView) -> Option<String> {
     let client = &client.client;
-    let url = client.attribute("backchannel.logout.url").filter(|_| client.enabled)?;
+    let url = keyraft_core::logout::backchannel_url(client)?;
     if !url.starts_with('/') {
         return Some(url.to_owned());
     }
