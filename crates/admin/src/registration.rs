@@ -177,17 +177,20 @@ impl Desk {
         let bytes = to_bytes(request.into_body(), MAX_BODY).await.map_err(|_| {
             Error::Plain(StatusCode::PAYLOAD_TOO_LARGE, "HTTP 413 Request Entity Too Large".to_owned())
         })?;
-        let class = match self.words {
-            Words::OpenIdConnect => "OIDCClientRepresentation",
-            Words::Keycloak => "ClientRepresentation",
+        let read = match self.words {
+            // Unknown metadata must be ignored (RFC 7591 section 2).
+            Words::OpenIdConnect => body::lenient_object(&bytes, "OIDCClientRepresentation"),
+            Words::Keycloak => body::object(&bytes, "ClientRepresentation"),
         };
-        let read = match body::object(&bytes, class) {
+        let read = match read {
             Err(Fault::Empty) if !bytes.is_empty() => return Err(Error::confused()),
             Err(Fault::Empty) => Rest::new(),
             read => read?,
         };
         Ok(match self.words {
-            Words::Keycloak => Given { client: read, subject_type: None, sector: None, is_named: false },
+            Words::Keycloak => {
+                Given { client: read, subject_type: None, sector: None, is_named: false, openid: false }
+            }
             Words::OpenIdConnect => {
                 described::check(&read)?;
                 let subject_type = Some(body::text(&read, "subject_type").unwrap_or("public").to_owned());
@@ -197,7 +200,8 @@ impl Desk {
                 described::complete(&read, &mut client);
                 let is_named = read.get("client_id").is_some_and(|id| !id.is_null());
                 let sector = body::text(&read, "sector_identifier_uri").map(str::to_owned);
-                Given { client, subject_type, sector, is_named }
+                let openid = described::take_openid(&self.asked.realm, &mut client);
+                Given { client, subject_type, sector, is_named, openid }
             }
         })
     }
@@ -247,7 +251,8 @@ impl Desk {
         let (client, token) = self.with_new_token(&made, introduced).await?;
         let address = format!("{}/{}", self.address, encoded(&made.client_id));
         let issued_at = Some(oidc.core.sessions.view().await?.now().secs());
-        let shown = self.shown(&client, Moment { issued_at, token: Some(&token) }).await?;
+        let shown =
+            self.shown(&client, Moment { issued_at, token: Some(&token), openid: given.openid }).await?;
         Ok(Reply::CreatedJson(address, shown))
     }
 
@@ -261,7 +266,7 @@ impl Desk {
             _ => None,
         };
         self.told("CLIENT_INFO", &client.client);
-        Ok(Reply::Json(self.shown(&client, Moment { issued_at: None, token }).await?))
+        Ok(Reply::Json(self.shown(&client, Moment { issued_at: None, token, openid: false }).await?))
     }
 
     async fn update(&self, caller: Caller, id: &str, mut given: Given) -> Result<Reply, Error> {
@@ -293,7 +298,8 @@ impl Desk {
             }
             _ => (self.again(&client.client).await?, None),
         };
-        Ok(Reply::Json(self.shown(&client, Moment { issued_at: None, token: token.as_deref() }).await?))
+        let moment = Moment { issued_at: None, token: token.as_deref(), openid: given.openid };
+        Ok(Reply::Json(self.shown(&client, moment).await?))
     }
 
     /// Gives the client the scopes that its new description names, and takes the others away (RFC 7592 section 2.2).
@@ -386,6 +392,8 @@ struct Given {
     sector: Option<String>,
     /// Whether the description names the client, which in OpenID Connect is the server's to do.
     is_named: bool,
+    /// Whether `scope` named `openid`, which is not stored.
+    openid: bool,
 }
 
 impl Given {

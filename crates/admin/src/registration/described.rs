@@ -22,6 +22,9 @@ const METHODS: [(&str, &str); 7] = [
     ("none", "none"),
 ];
 
+/// The scope that marks an OpenID Connect request.
+const OPENID: &str = "openid";
+
 /// Which of several methods with a secret a client uses.
 const ONLY_METHOD: &str = "client.secret.authentication.allowed.method";
 
@@ -105,6 +108,19 @@ pub(super) fn complete(given: &Rest, client: &mut Rest) {
     }
 }
 
+/// Removes `openid` from the client's scopes and returns whether it was there.
+///
+/// Every client may request it, so it needs no client scope and no policy's approval. A realm's own client scope of that
+/// name is treated like any other.
+pub(super) fn take_openid(realm: &RealmView, client: &mut Rest) -> bool {
+    let Some(Value::Array(scopes)) = client.get_mut("optionalClientScopes") else { return false };
+    let count = scopes.len();
+    if realm.scope_by_name(OPENID).is_none() {
+        scopes.retain(|scope| scope != OPENID);
+    }
+    scopes.len() < count
+}
+
 /// The mappers of a client whose subjects are pairwise in that sector; nothing where they are so already.
 ///
 /// A mapper that is there keeps its salt: with another, everybody would be a stranger to the application.
@@ -149,6 +165,8 @@ pub(super) struct Moment<'a> {
     pub(super) issued_at: Option<i64>,
     /// Its registration access token.
     pub(super) token: Option<&'a str>,
+    /// Whether `scope` repeats the request's `openid`. Clients go on to request the scopes that the response lists.
+    pub(super) openid: bool,
 }
 
 /// The client as it is told to itself, in Keycloak's order.
@@ -172,6 +190,7 @@ pub(super) fn client(realm: &RealmView, client: &Client, address: &str, moment: 
     put("client_name", client.name.as_ref().map(|name| json!(name)));
     put("client_uri", client.base_url.as_ref().map(|url| json!(url)));
     let scopes = realm.scopes_of(&client.optional_client_scopes).map(|scope| scope.name.as_str());
+    let scopes = moment.openid.then_some(OPENID).into_iter().chain(scopes);
     put("scope", Some(json!(scopes.collect::<Vec<_>>().join(" "))));
     put("jwks_uri", text("jwks.url"));
     put("jwks", client.attribute("jwks.string").and_then(|text| serde_json::from_str(text).ok()));
