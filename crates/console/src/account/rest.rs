@@ -120,7 +120,9 @@ pub(super) async fn serve(oidc: &Oidc, ask: Ask) -> Response {
     let origin = bearer::foreign_origin(&ask.origin, &ask.headers).cloned();
     let mut response = match enter(oidc, ask).await {
         Ok(call) => route(&call).await.map_or_else(refuse, respond),
-        // Only a token that counts says which origins may read the answer.
+        // A 401 reveals nothing, and a script must be able to read it to know that its token has expired.
+        Err(refusal @ Refusal::Plain(StatusCode::UNAUTHORIZED, _)) => refuse(refusal),
+        // Otherwise only a valid token says which origins may read the response.
         Err(refusal) => return refuse(refusal),
     };
     if let Some(origin) = origin {

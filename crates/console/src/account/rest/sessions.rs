@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{Error, limits};
-use keyraft_model::Event;
+use keyraft_model::{Event, Realm, UnixMs};
 use keyraft_oidc::backchannel;
 use keyraft_web::device;
 use serde_json::{Map, Value};
@@ -118,6 +118,12 @@ fn is_own(call: &Call, session: &UserSession) -> bool {
     call.bearer.session.as_ref().is_some_and(|own| own.sid == session.sid && own.kind == session.kind)
 }
 
+/// The end of the session's maximum lifespan, or of its idle timeout if it has no maximum.
+fn latest_end(realm: &Realm, session: &UserSession) -> UnixMs {
+    let max = limits::of_session(realm, session.kind, session.remember_me).max;
+    max.map_or_else(|| limits::session_end(realm, session), |max| session.started.plus(max))
+}
+
 async fn one(call: &Call, session: &UserSession) -> Result<Value, Error> {
     let realm = &call.bearer.realm;
     let mut clients = Vec::new();
@@ -139,7 +145,7 @@ async fn one(call: &Call, session: &UserSession) -> Result<Value, Error> {
     shown.insert("ipAddress".into(), session.ip_address.clone().into());
     shown.insert("started".into(), session.started.secs().into());
     shown.insert("lastAccess".into(), session.last_use.secs().into());
-    shown.insert("expires".into(), limits::session_end(&realm.realm, session).secs().into());
+    shown.insert("expires".into(), latest_end(&realm.realm, session).secs().into());
     shown.insert("clients".into(), clients.into());
     let noted = session.notes.get(device::NOTE).filter(|name| !name.is_empty());
     if let Some(browser) = noted.map(|name| name.split('/').next().unwrap_or(name)) {
