@@ -117,9 +117,10 @@ impl View {
         if let Outcome::Polled(polled) = decision.outcome { polled } else { Polled::Unknown }
     }
 
-    /// Whether a pushed request waits for that client.
-    pub fn is_pushed(&self, realm: &RealmId, handle: &str, client: &ClientUuid) -> bool {
-        pushed_requests::take(&self.shared.read(), realm, handle, client).outcome != Outcome::Kept(None)
+    /// The pushed request that waits for that client; reading does not consume it.
+    pub fn pushed_request(&self, realm: &RealmId, handle: &str, client: &ClientUuid) -> Option<Vec<u8>> {
+        let decision = pushed_requests::take(&self.shared.read(), realm, handle, client);
+        if let Outcome::Kept(value) = decision.outcome { value } else { None }
     }
 
     /// Who holds a job now.

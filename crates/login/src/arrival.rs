@@ -53,6 +53,7 @@ impl FromRequestParts<Login> for Arrival {
         let (Path(name), Query(query), origin, headers) = Asked::from_request_parts(parts, login).await?;
         match login.parts().core.realm(&name).await {
             Ok(Some(realm)) => {
+                let query = query.without_html_escapes();
                 let arrival = Self { realm, query, headers, origin };
                 if arrival.origin.is_secure_enough(&arrival.realm.realm) {
                     return Ok(arrival);

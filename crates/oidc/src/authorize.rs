@@ -6,6 +6,7 @@
 
 pub mod continuation;
 pub mod gates;
+pub(crate) mod out_of_band;
 mod policies;
 mod protocol;
 pub(crate) mod request_object;
@@ -170,9 +171,10 @@ async fn prepare(
     oidc: &Oidc,
     asked: &Asked,
     received: &Params,
-    pushed: Option<&Params>,
+    pushed: Option<&par::Stored>,
     door: Door,
 ) -> Result<(Arc<ClientView>, LoginRequest, Door), AuthorizeError> {
+    let (ticket, pushed) = pushed.map(|stored| (stored.ticket, &stored.params)).unzip();
     let (params, is_pushed) = (pushed.unwrap_or(received), pushed.is_some());
     check_door(&asked.realm.realm, door)?;
     let client_id = AuthorizationRequest::client_id(params).map_err(AuthorizeError::Unreadable)?;
@@ -222,6 +224,7 @@ async fn prepare(
     let subject = subject(oidc, asked, request.id_token_hint.as_deref()).await?;
     let continuation = Continuation::new(&request, &passed, &scopes)
         .called(wanted.names)
+        .with_pushed(ticket)
         .with_policies(asked.realm.client_policies(), check.effects.browser_flow);
     let login = LoginRequest {
         client_id: client_id.to_owned(),
@@ -282,8 +285,8 @@ pub(crate) async fn refuse(
         gates::Face::Failure(error) => return pages::failure(asked, query, error),
         gates::Face::Redirect(back, code, description) => (back, code, description),
     };
-    let answer = Answer::error(&asked.issuer, &back.redirect_uri, back.mode, back.state.as_deref(), code)
-        .described(description);
+    let answer =
+        Answer::error(&asked.issuer, client.map(|client| &client.client), back, code).described(description);
     let sealed = match client {
         Some(client) => signed::seal(&oidc.core, &asked.realm, &asked.issuer, &client.client, answer).await,
         None => Ok(answer),

@@ -101,6 +101,8 @@ impl ClientAuthError {
 struct Presented<'a> {
     client_id: &'a str,
     secret: Option<&'a str>,
+    /// A secret from the header as it was sent, before form decoding.
+    verbatim_secret: Option<&'a str>,
     method: &'static str,
 }
 
@@ -148,6 +150,10 @@ pub async fn authenticate(
     let presented = Presented {
         client_id: in_body.or(in_header.map(|(id, _)| id)).ok_or(ClientAuthError::NoClient)?,
         secret: secret.or(in_header.map(|(_, secret)| secret)),
+        verbatim_secret: basic
+            .as_ref()
+            .filter(|_| secret.is_none())
+            .map(|basic| basic.verbatim_secret.expose()),
         method: match (in_header, secret) {
             (Some(_), None) => "client_secret_basic",
             _ => "client_secret_post",

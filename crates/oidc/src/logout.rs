@@ -223,7 +223,7 @@ fn may_go(asked: &Asked, client: &Client, uri: &str) -> bool {
         }
     }
     let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), asked.base_url());
-    RedirectUris { patterns: &patterns, root_url: &root_url }.allow_after_logout(uri)
+    RedirectUris { patterns: &patterns, root_url: &root_url }.allow_redirect(uri)
 }
 
 impl<'a> Leaving<'a> {

@@ -188,7 +188,8 @@ impl Mapper {
             }
             Source::AllowedOrigins => {
                 // A client whose settings come to no origin says so; one without such settings says nothing.
-                let has_some = !context.client.client.web_origins.is_empty();
+                let has_some =
+                    context.client.client.web_origins.iter().any(|origin| !origin.trim().is_empty());
                 claims.allowed_origins = has_some.then(|| context.web_origins());
             }
             Source::Acr => claims.acr = context.acr.map(Into::into),

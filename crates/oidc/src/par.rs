@@ -1,8 +1,10 @@
 //! `POST /realms/{realm}/protocol/openid-connect/ext/par/request` (RFC 9126): a client sends its authorization request
 //! itself, and through the browser goes a name for it.
 //!
-//! The request passes the same gates as one that a browser brings. Its name is good for a minute, for that client, and
-//! once: the browser is led on to an address that it may ask again.
+//! The request passes the same gates as one that a browser brings. Its name is good for a minute and for that client. It
+//! may be opened repeatedly, as by a prefetch, until one login has ended with it; see [`Ticket`].
+
+mod ticket;
 
 use std::sync::Arc;
 
@@ -12,7 +14,7 @@ use http::{Method, StatusCode};
 use keyraft_core::ClientView;
 use keyraft_core::client_policies::{Event, Parameters, Violation};
 use keyraft_crypto::{encoding, random};
-use keyraft_model::DurationMs;
+use keyraft_model::{DurationMs, Realm};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
 use serde::Serialize;
@@ -26,6 +28,7 @@ use crate::client_policies::{self, PolicyCheck};
 use crate::cors::Cors;
 use crate::dpop::{self, ProofError};
 use crate::refusal::{Refusal, json};
+pub(crate) use ticket::Ticket;
 
 /// How the name of a pushed request begins.
 const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
@@ -176,13 +179,18 @@ async fn keep(oidc: &Oidc, asked: &Asked, client: &ClientView, params: &Params) 
     gates::check_client(&client.client)?;
     gates::pass(asked, client, &AuthorizationRequest { pushed: true, ..request })?;
 
-    let lifespan = asked.realm.realm.attributes.get(LIFESPAN.0).and_then(|text| text.parse().ok());
-    let lifespan = lifespan.filter(|secs| *secs > 0).unwrap_or(LIFESPAN.1);
+    let lifespan = lifespan_secs(&asked.realm.realm);
     let (realm, until) = (&asked.realm.realm.id, DurationMs::from_secs(lifespan));
     let name = random::uuid();
     let handle = handle(&name).ok_or_else(|| keyraft_core::Error::Internal(format!("{name} is no UUID")))?;
     oidc.core.sessions.push_request(realm, &client.client.id, handle, value, until).await?;
     Ok(Pushed { request_uri: format!("{PREFIX}{name}"), expires_in: lifespan })
+}
+
+/// The seconds for which a `request_uri` can be opened.
+fn lifespan_secs(realm: &Realm) -> i64 {
+    let configured = realm.attributes.get(LIFESPAN.0).and_then(|text| text.parse().ok());
+    configured.filter(|secs| *secs > 0).unwrap_or(LIFESPAN.1)
 }
 
 /// Runs client policies; `request` holds the parameters in effect.
@@ -236,6 +244,12 @@ pub(crate) fn wishes(params: &Params, client: &ClientView) -> Vec<(String, Strin
     client.into_iter().chain(wishes).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
+/// A pushed request that a browser has opened.
+pub(crate) struct Stored {
+    pub(crate) params: Params,
+    pub(crate) ticket: Ticket,
+}
+
 /// The request that `params` name, if they name one that was pushed: it counts alone, whatever stands beside its name.
 ///
 /// # Errors
@@ -244,14 +258,18 @@ pub(crate) async fn named(
     oidc: &Oidc,
     asked: &Asked,
     params: &Params,
-) -> Result<Option<Params>, AuthorizeError> {
+) -> Result<Option<Stored>, AuthorizeError> {
     let Some(name) = params.get("request_uri").and_then(|name| name.strip_prefix(PREFIX)) else {
         return Ok(None);
     };
     let client_id = AuthorizationRequest::client_id(params).map_err(AuthorizeError::Unreadable)?;
     let client = oidc.core.client(&asked.realm, client_id).await?.ok_or(AuthorizeError::ClientUnknown)?;
     let handle = handle(name).ok_or(AuthorizeError::PushedGone)?;
-    let taken = oidc.core.sessions.take_request(&asked.realm.realm.id, handle, &client.client.id).await?;
-    let pairs = taken.and_then(|value| serde_json::from_slice(&value).ok());
-    pairs.map(|pairs| Some(Params::new(pairs))).ok_or(AuthorizeError::PushedGone)
+    let (realm, client) = (&asked.realm.realm, &client.client.id);
+    let view = oidc.core.sessions.view().await?;
+    let ticket = Ticket::new(&handle, view.now());
+    let value =
+        view.pushed_request(&realm.id, &handle, client).filter(|_| !ticket.is_consumed(&view, realm, client));
+    let pairs = value.and_then(|value| serde_json::from_slice(&value).ok());
+    pairs.map(|pairs| Some(Stored { params: Params::new(pairs), ticket })).ok_or(AuthorizeError::PushedGone)
 }

@@ -49,6 +49,7 @@ fn protocol() -> Router<Oidc> {
         ("/auth/device", public(post(device::authorization::post).get(device::page::get), cors::POST)),
         ("/registrations", get(authorize::registrations).post(authorize::post_registration)),
         ("/forgot-credentials", get(authorize::forgot_credentials).post(authorize::post_reset)),
+        ("/oauth/oob", get(authorize::out_of_band::get).post(authorize::out_of_band::post)),
         ("/token", public(post(token::token), cors::POST)),
         ("/token/introspect", post(introspection::introspect).merge(fixed("HEAD, POST, OPTIONS"))),
         ("/userinfo", public(get(userinfo::get).post(userinfo::post), cors::GET)),

@@ -216,7 +216,7 @@ pub enum Command {
     },
     /// Keeps a pushed authorization request.
     PushRequest(PushRequest),
-    /// Takes a pushed authorization request: once, by its own client.
+    /// Takes a pushed authorization request: once, by its own client. Only nodes of earlier releases propose it.
     TakePushed {
         /// The realm.
         realm: RealmId,

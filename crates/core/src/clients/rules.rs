@@ -211,9 +211,9 @@ fn redirect(uri: &str, name: &str) -> Result<(), Error> {
     if uri.contains('#') {
         return refuse("redirectUris", &format!("{name} must not contain an URL fragment"));
     }
+    // Keycloak takes any text for host and port, such as `127.0.0.1:*`, unless the host is an IPv6 address.
     let plain = uri.strip_suffix('*').unwrap_or(uri);
-    let has_scheme = plain.split_once("://").is_some_and(|(_, rest)| !rest.is_empty());
-    let is_url = if has_scheme { Url::parse(plain).is_ok() } else { !uri.ends_with("://") };
+    let is_url = if uri.contains("://[") { Url::parse(plain).is_ok() } else { !uri.ends_with("://") };
     if !is_url
         || !has_good_scheme(uri)
         || has_stray_bracket(uri)
@@ -243,8 +243,9 @@ fn has_good_scheme(uri: &str) -> bool {
         && uri.len() > scheme.len() + 1
 }
 
-/// Whether a bracket stands elsewhere than around an address (RFC 2732).
+/// Whether a bracket stands elsewhere than around an IP address or in the query (RFC 2732).
 fn has_stray_bracket(uri: &str) -> bool {
+    let uri = uri.split_once('?').map_or(uri, |(before, _)| before);
     let rest =
         uri.split_once("://[").and_then(|(_, rest)| rest.split_once(']')).map_or(uri, |(_, rest)| rest);
     rest.contains(['[', ']'])
@@ -357,6 +358,9 @@ mod tests {
             "http://a/../b",
             "/p#{}",
             "http://[::1]/*",
+            "http://127.0.0.1:*/loop",
+            "http://a:port/",
+            "http://a/x?a[]=1",
         ] {
             assert_eq!(redirect(right), None, "{right}");
         }
@@ -368,6 +372,7 @@ mod tests {
         for wrong in [
             "http://a b",
             "http://[::1",
+            "http://[::1]:*/x",
             "%zz",
             "http://",
             "a:",

@@ -255,6 +255,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         ("already-signed-in", render(already.render())),
         ("error", render(error.render())),
         ("device", render(device.render())),
+        ("out-of-band", render(OutOfBandPage { t, frame: &frame, code: &"c".repeat(98) }.render())),
         ("form-post", render(post.render())),
         ("reset-password", render(reset_password.render())),
         ("verify-email", render(verify_email.render())),
@@ -352,10 +353,20 @@ fn no_page_has_hard_coded_text() {
 }
 
 #[test]
+fn every_form_has_its_action_directly_before_its_method() {
+    for (name, html) in samples(&Messages::of_tag("en")) {
+        for form in html.split("<form").skip(1) {
+            let after_action = form.split_once(" action=\"").and_then(|(_, rest)| rest.split_once('"'));
+            assert!(after_action.is_some_and(|(_, rest)| rest.starts_with(" method=\"post\"")), "{name}");
+        }
+    }
+}
+
+#[test]
 fn scripts_find_keycloaks_names() {
     let html = sample(&Messages::of_tag("en"), "sign-in-error");
     for part in [
-        "<form id=\"kc-form-login\" method=\"post\" action=\"",
+        "<form id=\"kc-form-login\" action=\"",
         "name=\"username\" value=\"alice\"",
         "id=\"password\" name=\"password\"",
         "id=\"rememberMe\" name=\"rememberMe\"",

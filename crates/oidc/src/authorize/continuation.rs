@@ -12,8 +12,9 @@ use keyraft_wire::oauth::pkce::Method;
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType};
 use serde::{Deserialize, Serialize};
 
-use super::gates::{self, Passed};
+use super::gates::{self, Back, Passed};
 use super::respond::Answer;
+use crate::par::Ticket;
 use crate::tokens::GrantedScopes;
 use crate::{acr, notes};
 
@@ -41,6 +42,8 @@ pub struct Continuation {
     pub flow: Option<String>,
     /// The fingerprint of the client policies that the request passed.
     policies: Option<[u8; 8]>,
+    /// The pushed request that the end of the login consumes.
+    pub(crate) pushed: Option<Ticket>,
 }
 
 /// SHA-256 of the verifier that a challenge asks for; none for a challenge that no verifier meets.
@@ -101,6 +104,7 @@ impl Continuation {
             acr: Vec::new(),
             device: None,
             key: request.dpop_jkt.clone(),
+            pushed: None,
             flow: None,
             policies: None,
         }
@@ -118,6 +122,12 @@ impl Continuation {
         Self { flow, policies: policies.fingerprint(), ..self }
     }
 
+    /// The same, with the pushed request that it came from.
+    #[must_use]
+    pub(crate) fn with_pushed(self, pushed: Option<Ticket>) -> Self {
+        Self { pushed, ..self }
+    }
+
     /// For somebody whom no application sent: to a page of ours, with a code that nobody redeems.
     pub fn to_page(redirect_uri: String, scope: String) -> Self {
         Self {
@@ -132,6 +142,7 @@ impl Continuation {
             acr: Vec::new(),
             device: None,
             key: None,
+            pushed: None,
             flow: None,
             policies: None,
         }
@@ -158,8 +169,8 @@ impl Continuation {
 
     /// Reads what [`Self::to_bytes`] wrote.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        // Earlier releases sealed no key, flow or policies; a zero byte reads as `None`.
-        postcard::from_bytes(bytes).or_else(|_| postcard::from_bytes(&[bytes, &[0, 0, 0]].concat())).ok()
+        // Earlier releases sealed no key, flow, policies or pushed request; a zero byte reads as `None`.
+        postcard::from_bytes(bytes).or_else(|_| postcard::from_bytes(&[bytes, &[0, 0, 0, 0]].concat())).ok()
     }
 
     /// Whether an application's request stands behind it, not a device or a page of ours.
@@ -259,13 +270,13 @@ impl Continuation {
     ) -> Answer {
         let client = &browser.client.client;
         let issuer = browser.origin.issuer(&browser.realm.realm);
-        let excludes = |what: &str| client.is_attribute(&format!("exclude.{what}.from.auth.response"));
+        let has_session_state = !client.is_attribute("exclude.session.state.from.auth.response");
         let action =
             request.action.as_deref().filter(|_| finished.action_status.is_some_and(|it| it != "error"));
-        Answer::to(&self.redirect_uri, self.mode())
+        Answer::to(&issuer, &self.redirect_uri, self.mode())
             .with("state", self.state.as_deref())
-            .with("session_state", (!excludes("session.state")).then_some(&granted.session.sid))
-            .with("iss", (!excludes("issuer")).then_some(&issuer))
+            .with("session_state", has_session_state.then_some(&granted.session.sid))
+            .with_issuer(&issuer, Some(client))
             .with("kc_action", action)
             .with("kc_action_status", finished.action_status)
             .with("code", self.kind().code.then_some(granted.secret))
@@ -274,6 +285,8 @@ impl Continuation {
     /// The answer with an error.
     pub fn error(&self, browser: &Browser, code: ErrorCode) -> Answer {
         let issuer = browser.origin.issuer(&browser.realm.realm);
-        Answer::error(&issuer, &self.redirect_uri, self.mode(), self.state.as_deref(), code)
+        let back =
+            Back { redirect_uri: self.redirect_uri.clone(), mode: self.mode(), state: self.state.clone() };
+        Answer::error(&issuer, Some(&browser.client.client), &back, code)
     }
 }

@@ -264,7 +264,7 @@ fn check_redirect_uri(
 pub fn is_redirect_uri(client: &Client, base: &str, uri: &str) -> bool {
     let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), base);
     let uris = RedirectUris { patterns: &client.redirect_uris, root_url: &root_url };
-    uris.allow(uri) && !redirect_uri::holds_an_answer(uri)
+    uris.allow_redirect(uri)
 }
 
 /// Reads `response_type` and `response_mode`. `mode` is how to say what is wrong: the query until it is known.
@@ -273,11 +273,9 @@ fn response_type(
     request: &AuthorizationRequest,
     mode: &mut ResponseMode,
 ) -> Result<ResponseType, Shut> {
+    *mode = request.response_mode.as_deref().and_then(ResponseMode::named).unwrap_or(*mode);
     let text = request.response_type.as_deref().ok_or_else(|| invalid("Missing parameter: response_type"))?;
-    let Some(kind) = ResponseType::parse(text) else {
-        *mode = request.response_mode.as_deref().and_then(ResponseMode::named).unwrap_or(*mode);
-        return Err((ErrorCode::UnsupportedResponseType, None));
-    };
+    let kind = ResponseType::parse(text).ok_or((ErrorCode::UnsupportedResponseType, None))?;
     let named = ResponseMode::parse(request.response_mode.as_deref(), kind);
     *mode = named.ok_or_else(|| invalid("Invalid parameter: response_mode"))?;
     match *mode {

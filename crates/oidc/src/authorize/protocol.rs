@@ -126,6 +126,15 @@ impl Protocol for OpenIdConnect {
             return ready((redirect(StatusCode::FOUND, &page), Told::new())).boxed();
         }
         async move {
+            // Consumed only after the session command: a replayed OTP that it refuses must not cost the request.
+            // The code of a login that loses here is never disclosed.
+            if let Some(ticket) = &asked.pushed {
+                match ticket.consume(&self.core, browser, granted.now).await {
+                    Ok(true) => {}
+                    Ok(false) => return (self.refuse(browser, request, Refused::Expired).await, Told::new()),
+                    Err(error) => return (failure(browser, &error), Told::new()),
+                }
+            }
             let mut answer = asked.success(browser, request, finished, &granted);
             let mut told = Told::new();
             if asked.kind().is_front_channel() {

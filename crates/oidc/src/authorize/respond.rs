@@ -2,12 +2,14 @@
 
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use keyraft_model::Realm;
+use keyraft_model::{Client, Realm};
 use keyraft_web::page::redirect;
 use keyraft_web::pages::FormPostPage;
 use keyraft_web::{Frame, Messages, Page};
-use keyraft_wire::oauth::{ErrorCode, ResponseFields, ResponseMode};
+use keyraft_wire::oauth::{ErrorCode, ResponseFields, ResponseMode, redirect_uri::OUT_OF_BAND};
 use keyraft_wire::oidc::claim_order;
+
+use super::{gates::Back, out_of_band};
 
 /// An answer to a proven redirect URI.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,23 +20,27 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// An answer without fields.
-    pub fn to(redirect_uri: &str, mode: ResponseMode) -> Self {
-        Self { redirect_uri: redirect_uri.to_owned(), mode, fields: ResponseFields::default() }
+    /// A response without fields. The out-of-band redirect URI stands for a page of `issuer`.
+    pub fn to(issuer: &str, redirect_uri: &str, mode: ResponseMode) -> Self {
+        let redirect_uri =
+            if redirect_uri == OUT_OF_BAND { out_of_band::url(issuer) } else { redirect_uri.to_owned() };
+        Self { redirect_uri, mode, fields: ResponseFields::default() }
     }
 
-    /// An error (RFC 6749 section 4.1.2.1) with who says so (RFC 9207).
-    pub fn error(
-        issuer: &str,
-        redirect_uri: &str,
-        mode: ResponseMode,
-        state: Option<&str>,
-        code: ErrorCode,
-    ) -> Self {
-        Self::to(redirect_uri, mode)
+    /// An error response (RFC 6749 section 4.1.2.1).
+    pub fn error(issuer: &str, client: Option<&Client>, back: &Back, code: ErrorCode) -> Self {
+        Self::to(issuer, &back.redirect_uri, back.mode)
             .with("error", Some(code.as_str()))
-            .with("state", state)
-            .with("iss", Some(issuer))
+            .with("state", back.state.as_deref())
+            .with_issuer(issuer, client)
+    }
+
+    /// Appends `iss` (RFC 9207), unless the client's settings exclude it.
+    #[must_use]
+    pub fn with_issuer(self, issuer: &str, client: Option<&Client>) -> Self {
+        let is_excluded =
+            client.is_some_and(|client| client.is_attribute("exclude.issuer.from.auth.response"));
+        self.with("iss", (!is_excluded).then_some(issuer))
     }
 
     /// How it travels.
@@ -90,14 +96,10 @@ mod tests {
 
     #[test]
     fn an_error_says_code_sentence_state_and_issuer_in_this_order() {
-        let answer = Answer::error(
-            "http://i",
-            "http://a/cb",
-            ResponseMode::Query,
-            Some("st"),
-            ErrorCode::InvalidScope,
-        )
-        .described(Some("Invalid scopes: x"));
+        let back =
+            Back { redirect_uri: "http://a/cb".into(), mode: ResponseMode::Query, state: Some("st".into()) };
+        let answer = Answer::error("http://i", None, &back, ErrorCode::InvalidScope)
+            .described(Some("Invalid scopes: x"));
 
         assert_eq!(
             answer.fields.address(&answer.redirect_uri, answer.mode),

@@ -12,6 +12,8 @@ const MAX_BASIC: usize = 8 * 1024;
 pub(super) struct Basic {
     pub(super) client_id: String,
     pub(super) secret: Secret,
+    /// The secret before form decoding. Many clients, such as `curl -u`, do not encode it.
+    pub(super) verbatim_secret: Secret,
 }
 
 impl Basic {
@@ -23,7 +25,11 @@ impl Basic {
         }
         let text = String::from_utf8(encoding::from_base64(credentials.trim())?).ok()?;
         let (client_id, secret) = text.split_once(':')?;
-        Some(Self { client_id: decode(client_id)?, secret: Secret::new(decode(secret)?) })
+        Some(Self {
+            client_id: decode(client_id)?,
+            secret: Secret::new(decode(secret).unwrap_or_else(|| secret.to_owned())),
+            verbatim_secret: Secret::new(secret),
+        })
     }
 }
 
@@ -51,10 +57,9 @@ pub(super) fn prove(client: &Client, presented: &Presented<'_>) -> Result<(), Cl
         return Err(ClientAuthError::WrongMethod(allowed));
     }
     let stored = client.secret.as_deref().filter(|secret| !secret.is_empty());
-    match (stored, presented.secret) {
-        (Some(stored), Some(secret)) if Secret::new(stored).matches(secret) => Ok(()),
-        _ => Err(ClientAuthError::WrongProof),
-    }
+    let stored = Secret::new(stored.ok_or(ClientAuthError::WrongProof)?);
+    let mut candidates = presented.secret.into_iter().chain(presented.verbatim_secret);
+    if candidates.any(|secret| stored.matches(secret)) { Ok(()) } else { Err(ClientAuthError::WrongProof) }
 }
 
 #[cfg(test)]
@@ -78,7 +83,8 @@ mod tests {
     #[test]
     fn a_client_held_to_one_way_is_refused_the_other() {
         let mut client = Client { secret: Some("s".into()), ..Client::default() };
-        let presented = |secret, method| Presented { client_id: "web", secret, method };
+        let presented =
+            |secret, method| Presented { client_id: "web", secret, verbatim_secret: None, method };
         assert!(prove(&client, &presented(Some("s"), "client_secret_post")).is_ok());
         for wrong in [None, Some(""), Some("S")] {
             assert!(prove(&client, &presented(wrong, "client_secret_post")).is_err());
@@ -96,7 +102,12 @@ mod tests {
     #[test]
     fn a_client_without_a_secret_is_nobody() {
         let client = Client { secret: Some(String::new()), ..Client::default() };
-        let presented = Presented { client_id: "web", secret: Some(""), method: "client_secret_post" };
+        let presented = Presented {
+            client_id: "web",
+            secret: Some(""),
+            verbatim_secret: None,
+            method: "client_secret_post",
+        };
         assert!(prove(&client, &presented).is_err());
     }
 }

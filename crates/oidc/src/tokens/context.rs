@@ -56,10 +56,10 @@ pub fn web_origins<'a>(client: &'a ClientView, base_url: &str) -> Vec<Text<'a>> 
     let mut origins: Vec<Text<'a>> = client
         .web_origins
         .iter()
-        .filter(|origin| *origin != "+")
+        .filter(|origin| *origin != "+" && !origin.trim().is_empty())
         .map(|origin| origin.as_str().into())
         .collect();
-    if origins.len() < client.web_origins.len() {
+    if client.web_origins.iter().any(|origin| origin == "+") {
         let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), base_url);
         let redirect_uris = RedirectUris { patterns: &client.redirect_uris, root_url: &root_url };
         for origin in redirect_uris.origins() {

@@ -174,6 +174,8 @@ impl<'a> GrantedScopes<'a> {
         let names = names.map(|scope| scope.name.as_str());
         let is_shown = |word: &&String| shown().any(|scope| organizations::is_word_of(scope, word));
         let certain = self.organizations.iter().filter(is_shown).map(String::as_str);
+        // A realm may have a client scope named `openid`.
+        let names = names.filter(|name| !self.openid || *name != OPENID);
         for word in self.openid.then_some(OPENID).into_iter().chain(names).chain(certain) {
             if !words.is_empty() {
                 words.push(' ');

@@ -30,10 +30,14 @@ impl ResponseFields {
 
     /// The redirect URI with the fields in its query or fragment. A form's address is the URI alone.
     ///
-    /// Letters beyond ASCII are escaped. A fragment of its own, which it has after a logout alone, stays at the end.
+    /// Letters beyond ASCII are escaped. As in Keycloak, the URI's own fragment is kept and fields for the fragment
+    /// follow it after `&`; only a signed response replaces it.
     pub fn address(&self, redirect_uri: &str, mode: ResponseMode) -> String {
         let escaped = std::borrow::Cow::from(utf8_percent_encode(redirect_uri, CONTROLS));
         match escaped.split_once('#') {
+            Some((uri, "")) if mode == ResponseMode::Fragment => self.behind(uri, mode),
+            Some((uri, _)) if mode == ResponseMode::FragmentJwt => self.behind(uri, mode),
+            Some(_) if mode == ResponseMode::Fragment => format!("{escaped}&{self}"),
             Some((uri, fragment)) => format!("{}#{fragment}", self.behind(uri, mode)),
             None => self.behind(&escaped, mode),
         }
@@ -89,5 +93,21 @@ mod tests {
         assert_eq!(fields.address("http://a/cb?x=1", ResponseMode::Query), format!("http://a/cb?x=1&{text}"));
         assert_eq!(fields.address("http://a/cb", ResponseMode::Fragment), format!("http://a/cb#{text}"));
         assert_eq!(fields.address("http://a/cb", ResponseMode::FormPost), "http://a/cb");
+    }
+
+    #[test]
+    fn the_fragment_of_a_redirect_uri_is_kept() {
+        let fields = ResponseFields::default().with("state", "s");
+
+        for (uri, mode, expected) in [
+            ("http://a/#/r?x=1", ResponseMode::Query, "http://a/?state=s#/r?x=1"),
+            ("http://a/#/r", ResponseMode::QueryJwt, "http://a/?state=s#/r"),
+            ("http://a/#/r", ResponseMode::Fragment, "http://a/#/r&state=s"),
+            ("http://a/#", ResponseMode::Fragment, "http://a/#state=s"),
+            ("http://a/#/r", ResponseMode::FragmentJwt, "http://a/#state=s"),
+            ("http://a/#/r", ResponseMode::FormPost, "http://a/#/r"),
+        ] {
+            assert_eq!(fields.address(uri, mode), expected);
+        }
     }
 }

@@ -4,10 +4,31 @@
 //! root URL. The URI is compared as text, exactly as it will be sent to the browser: no normalising, for every
 //! normaliser differs from some browser. What text comparison cannot see is refused before it: user
 //! information and encoded or incomplete hosts (`https://good@evil`, `https://good.evil`), dot segments however
-//! often they are encoded and whatever parameters they have, backslashes, fragments, escapes that are none, and
-//! schemes that run script.
+//! often they are encoded and whatever parameters they have, backslashes, escapes that are none, and schemes that
+//! run script.
+//!
+//! As in Keycloak, a URI that matches a wildcard may have a fragment, where single-page applications keep their routes.
 
-use percent_encoding::percent_decode_str;
+use std::borrow::Cow;
+
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
+
+/// The redirect URI of an installed application that asks the user to copy the code from a page.
+pub const OUT_OF_BAND: &str = "urn:ietf:wg:oauth:2.0:oob";
+
+/// The ASCII characters that a pattern may contain although a path cannot, such as those of a realm's name.
+const NOT_IN_PATHS: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'<')
+    .add(b'>')
+    .add(b'[')
+    .add(b']')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'|')
+    .add(b'}');
 
 /// Schemes whose URIs are programs or documents, never a place to go back to; refused even if registered.
 const REFUSED_SCHEMES: [&str; 6] = ["javascript", "data", "vbscript", "blob", "file", "about"];
@@ -25,31 +46,36 @@ pub struct RedirectUris<'a> {
 }
 
 impl RedirectUris<'_> {
-    /// Whether the client may be answered at `uri`.
+    /// Whether `uri`, which has no fragment, matches a pattern.
     pub fn allow(&self, uri: &str) -> bool {
         self.any_matches(uri, |_| true)
     }
 
-    /// Whether a browser may be sent to `uri` after signing out (OpenID Connect RP-Initiated Logout 1.0 section 3).
+    /// Whether a browser may be redirected to `uri` with an authorization response or after a logout.
     ///
-    /// Below a star it may have a fragment, where applications keep their routes: nothing secret travels with it.
-    pub fn allow_after_logout(&self, uri: &str) -> bool {
-        match uri.split_once('#') {
-            None => !holds_an_answer(uri) && self.allow(uri),
-            Some((uri, fragment)) => {
-                is_writable(fragment)
-                    && !holds_an_answer(uri)
-                    && self.any_matches(uri, |pattern| pattern.ends_with('*'))
-            }
+    /// A fragment is allowed under a wildcard in the path or port, or if exactly this URI is registered.
+    pub fn allow_redirect(&self, uri: &str) -> bool {
+        if has_response_parameter(uri) {
+            return false;
         }
+        let Some((resource, fragment)) = uri.split_once('#') else { return self.allow(uri) };
+        let is_wildcard = |pattern: &String| pattern.ends_with('*') && !pattern.contains(['?', '#']);
+        let is_registered =
+            || Parts::read(resource).is_some() && self.resolved().any(|pattern| pattern == uri);
+        is_writable(fragment) && (self.any_matches(resource, is_wildcard) || is_registered())
     }
 
     fn any_matches(&self, uri: &str, counts: impl Fn(&String) -> bool) -> bool {
         let Some(parts) = Parts::read(uri) else { return false };
         let portless = parts.without_loopback_port(uri);
+        let is_match = |pattern: &str| {
+            matches(pattern, uri, &parts)
+                || portless.as_deref().is_some_and(|uri| matches(pattern, uri, &parts))
+        };
         self.resolved().filter(counts).any(|pattern| {
-            matches(&pattern, uri, &parts)
-                || portless.as_deref().is_some_and(|uri| matches(&pattern, uri, &parts))
+            // Browsers send a blank or an accent percent-encoded (RFC 3987 section 3.1).
+            let encoded = Cow::from(utf8_percent_encode(&pattern, NOT_IN_PATHS));
+            is_match(&pattern) || (encoded != pattern && is_match(&encoded))
         })
     }
 
@@ -131,11 +157,13 @@ const ANSWERS: [&str; 13] = [
     "kc_action_status",
 ];
 
-/// Whether the query of a redirect URI holds what only an answer may: whoever made the request would answer in
-/// the server's place (CVE-2026-9689).
-pub fn holds_an_answer(uri: &str) -> bool {
-    let Some((_, query)) = uri.split_once('?') else { return false };
-    let names = query.split('&').map(|pair| pair.split('=').next().unwrap_or_default());
+/// Whether the query or the fragment of a redirect URI has a parameter of the response. The author of the request
+/// could otherwise forge that parameter (parameter pollution, CVE-2026-9689).
+fn has_response_parameter(uri: &str) -> bool {
+    let (resource, fragment) = uri.split_once('#').unwrap_or((uri, ""));
+    let query = resource.split_once('?').map_or("", |(_, query)| query);
+    let pairs = query.split('&').chain(fragment.split('&'));
+    let names = pairs.map(|pair| pair.split('=').next().unwrap_or_default());
     names
         .map(|name| percent_decode_str(name).decode_utf8_lossy())
         .any(|name| ANSWERS.iter().any(|answer| name.eq_ignore_ascii_case(answer)))
@@ -374,11 +402,11 @@ mod tests {
     }
 
     #[test]
-    fn after_a_logout_a_fragment_may_stand_below_a_star_and_an_answer_nowhere() {
+    fn a_fragment_needs_a_wildcard_and_may_not_have_response_parameters() {
         let patterns = WEB.map(str::to_owned);
         let allow = |rest: &str| {
             RedirectUris { patterns: &patterns, root_url: "" }
-                .allow_after_logout(&format!("http://app.test{rest}"))
+                .allow_redirect(&format!("http://app.test{rest}"))
         };
         for good in ["/cb", "/wild#/r", "/wild/#", "/wild/a?b=c#/r?state=1"] {
             assert!(allow(good), "{good}");
@@ -391,9 +419,40 @@ mod tests {
             "/wild/..#/r",
             "/wild/?state=1",
             "/wild/?code=1#r",
+            "/wild/#code=1",
+            "/wild/#/r&St%61te=1",
+            "/wild/#a b",
+            "#@evil.test/wild/",
+            ".evil.test#/wild/",
         ] {
             assert!(!allow(bad), "{bad}");
         }
+    }
+
+    #[test]
+    fn a_fragment_never_helps_a_uri_to_match() {
+        let allow = |pattern: &str, uri: &str| {
+            RedirectUris { patterns: &[pattern.to_owned()], root_url: "http://app.test" }.allow_redirect(uri)
+        };
+        assert!(
+            allow("https://a.test*", "https://a.test#/r")
+                && allow("http://localhost:*", "http://localhost:5#r")
+        );
+        assert!(allow("/page#r", "http://app.test/page#r"));
+        assert!(
+            !allow("/page#r", "http://app.test/page#other") && !allow("/page#*", "http://app.test/page#r")
+        );
+        assert!(!allow("https://a.test/cb?x=*", "https://a.test/cb?x=1#r"));
+        assert!(!allow("https://a.test/*", "https://evil.test#https://a.test/"));
+        assert!(!allow("javascript:x#r", "javascript:x#r"));
+    }
+
+    #[test]
+    fn a_pattern_with_a_blank_or_an_accent_matches_its_encoded_form() {
+        let patterns = ["/realms/café au lait/account/*"];
+        assert!(allow(&patterns, "http://app.test/realms/caf%C3%A9%20au%20lait/account/"));
+        assert!(!allow(&patterns, "http://app.test/realms/caf%C3%A9%20au%20lait/other/"));
+        assert!(!allow(&["https://ä.test/*"], "https://%C3%A4.test/"));
     }
 
     #[test]
@@ -445,12 +504,12 @@ mod tests {
     #[test]
     fn what_only_an_answer_may_hold_is_found_however_it_is_written() {
         for bad in ["code=1", "mine=1&state=x", "CODE=1", "co%64e=1", "code", "error=", "a=b&iss=x"] {
-            assert!(holds_an_answer(&format!("https://a.test/cb?{bad}")), "{bad}");
+            assert!(has_response_parameter(&format!("https://a.test/cb?{bad}")), "{bad}");
         }
         for good in ["", "mine=1&mine=2", "a=code", "codes=1", "nonce=1", "a=b%26code=1"] {
-            assert!(!holds_an_answer(&format!("https://a.test/cb?{good}")), "{good}");
+            assert!(!has_response_parameter(&format!("https://a.test/cb?{good}")), "{good}");
         }
-        assert!(!holds_an_answer("https://a.test/code"));
+        assert!(!has_response_parameter("https://a.test/code"));
     }
 
     #[test]

@@ -1,0 +1,16 @@
+//! The page that shows an authorization code to the user of an installed application.
+
+use askama::Template;
+use keyraft_web::{Frame, Messages};
+
+/// Shows a code to copy.
+#[derive(Debug, Template)]
+#[template(path = "login/out_of_band.html")]
+pub struct OutOfBandPage<'a> {
+    /// The texts.
+    pub t: &'a Messages,
+    /// The page's surroundings.
+    pub frame: &'a Frame<'a>,
+    /// The authorization code.
+    pub code: &'a str,
+}

@@ -1,0 +1,50 @@
+//! `…/protocol/openid-connect/oauth/oob`: the page that stands in for the redirect URI `urn:ietf:wg:oauth:2.0:oob`.
+//!
+//! It shows the authorization code, which the user copies into an installed application.
+
+use axum::response::{IntoResponse as _, Response};
+use keyraft_login::pages::OutOfBandPage;
+use keyraft_web::{Fields, Form, Frame, Page, Query};
+
+use crate::asked::Asked;
+use crate::code::Code;
+use crate::pages::{self, Sentence};
+
+/// The longest code that is shown, in bytes.
+const MAX_CODE: usize = 512;
+
+/// The page's URL.
+pub(super) fn url(issuer: &str) -> String {
+    format!("{issuer}/protocol/openid-connect/oauth/oob")
+}
+
+/// Shows a response that came in the query.
+pub(crate) async fn get(asked: Asked, Query(query): Query) -> Response {
+    show(&asked, &query)
+}
+
+/// Shows a response that came with `response_mode=form_post`.
+pub(crate) async fn post(asked: Asked, Form(form): Form) -> Response {
+    show(&asked, &form)
+}
+
+/// Anybody can link to this page, so it never repeats free text (content spoofing).
+fn show(asked: &Asked, response: &Fields) -> Response {
+    let Some(code) = response.get("code").filter(|code| is_code(code)) else {
+        let sentence = match response.get("error") {
+            Some("access_denied") => Sentence::bad_request("outOfBandDenied"),
+            Some(_) => Sentence::bad_request("outOfBandFailed"),
+            None => Sentence::about("invalidRequestMessage", "code"),
+        };
+        return pages::error(asked, response, sentence);
+    };
+    let t = pages::texts(asked, response);
+    let frame = Frame::new(&t, asked.realm.realm.title(), &asked.origin.root);
+    Page::new(&OutOfBandPage { t: &t, frame: &frame, code }, &t).into_response()
+}
+
+fn is_code(text: &str) -> bool {
+    text.len() <= MAX_CODE
+        && Code::parse(text).is_some_and(|code| keyraft_cluster::handle::slot_of_sid(code.sid).is_some())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte))
+}

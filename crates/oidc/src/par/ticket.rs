@@ -1,0 +1,78 @@
+//! Makes a pushed request single-use (RFC 9126 section 4) without consuming it when it is opened.
+//!
+//! Every login that begins with the request carries a ticket in its sealed state. The first login to end takes a
+//! single-use marker in the Raft log. Tickets expire, so that the marker can expire too.
+
+use keyraft_cluster::View;
+use keyraft_cluster::command::{Hash, OnceKey, OnceKind};
+use keyraft_core::{Core, Error};
+use keyraft_crypto::digest;
+use keyraft_login::protocol::Browser;
+use keyraft_model::{ClientUuid, DurationMs, Realm, UnixMs};
+use serde::{Deserialize, Serialize};
+
+/// The time that a login has after it opened the request.
+///
+/// It is not a realm setting, because raising one would let a ticket outlive its marker.
+const LOGIN_TIME_SECS: i64 = 2 * 3600;
+
+/// A login's claim to a pushed request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Ticket {
+    /// SHA-256 of the request's handle.
+    request: Hash,
+    /// The time at which the request was opened, by the cluster's clock.
+    opened: UnixMs,
+}
+
+impl Ticket {
+    pub(super) fn new(handle: &str, opened: UnixMs) -> Self {
+        Self { request: digest::sha256(handle.as_bytes()), opened }
+    }
+
+    /// Whether a login has ended with this request.
+    pub(super) fn is_consumed(&self, view: &View, realm: &Realm, client: &ClientUuid) -> bool {
+        view.is_taken(&self.key(realm, client))
+    }
+
+    /// Consumes the request. Returns `false` if another login has, or if the ticket has expired.
+    ///
+    /// # Errors
+    /// [`Error::Busy`], [`Error::Unavailable`].
+    pub(crate) async fn consume(&self, core: &Core, browser: &Browser, now: UnixMs) -> Result<bool, Error> {
+        if self.is_expired(now) {
+            return Ok(false);
+        }
+        let realm = &browser.realm.realm;
+        // Prevents replay: the marker outlives the stored request and every ticket for it.
+        let lifespan = DurationMs::from_secs(LOGIN_TIME_SECS.saturating_add(super::lifespan_secs(realm)));
+        core.sessions.take_issued(self.key(realm, &browser.client.client.id), self.opened, lifespan).await
+    }
+
+    fn is_expired(&self, now: UnixMs) -> bool {
+        self.opened.plus(DurationMs::from_secs(LOGIN_TIME_SECS)) <= now
+    }
+
+    /// The marker's key. Markers of ordinary logins have no owner, so the two never collide.
+    fn key(&self, realm: &Realm, client: &ClientUuid) -> OnceKey {
+        OnceKey {
+            kind: OnceKind::Login,
+            realm: realm.id.clone(),
+            owner: client.to_string(),
+            id: self.request,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ticket_expires_two_hours_after_the_request_was_opened() {
+        let ticket = Ticket::new("handle", UnixMs(1_000));
+
+        assert!(!ticket.is_expired(UnixMs(7_200_999)));
+        assert!(ticket.is_expired(UnixMs(7_201_000)));
+    }
+}
