@@ -41,6 +41,28 @@ async fn keycloak_js_signs_in_refreshes_and_signs_out() -> Result<()> {
 }
 
 #[tokio::test]
+async fn keycloak_js_signs_in_from_a_hash_route_and_returns_to_it() -> Result<()> {
+    let Some(packages) = packages()? else { return Ok(()) };
+    let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
+    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let realm = keyraft.realm("hashroute", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    let route = site(packages, "keycloak_js.html", &realm).await? + "#/orders/7?tab=items";
+
+    browser.go(&route).await?;
+    browser.find("#state.out").await?;
+    browser.press("#in").await?;
+    browser.sign_in(&alice).await?;
+    assert_eq!(browser.text("#state.in").await?, "alice");
+    assert_eq!(browser.url().await?, route);
+
+    browser.press("#out").await?;
+    browser.find("#state.out").await?;
+    assert_eq!(browser.url().await?, route);
+    Ok(())
+}
+
+#[tokio::test]
 async fn oidc_client_ts_signs_in_renews_and_signs_out() -> Result<()> {
     let Some(packages) = packages()? else { return Ok(()) };
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };

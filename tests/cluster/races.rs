@@ -106,6 +106,33 @@ async fn taken_once(nodes: &mut Nodes, kill: bool) -> Result<()> {
     Ok(())
 }
 
+/// Browsers open one pushed request at all nodes, and then all finish with it.
+async fn pushed_request_yields_one_code(nodes: &Nodes) -> Result<()> {
+    let server = nodes.server(0)?;
+    let realm = server.realm("pushed", json!({})).await?;
+    let (shop, alice) = (Shop::open(nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let form = [("response_type", "code"), ("redirect_uri", "http://127.0.0.1:9/callback")];
+    let pushed = shop.post(0, "ext/par/request", &form).await?;
+    let mut logins = Vec::new();
+    for place in 0..6 {
+        let mut request = shop.request(nodes.server(place % 3)?.url())?;
+        request.query_pairs_mut().append_pair("request_uri", pushed.text("request_uri")?);
+        let mut browser = Agent::new(&server);
+        let mut form = browser.open(request.as_str()).await?.form()?;
+        form.fill("username", &alice.name);
+        form.fill("password", &alice.password);
+        logins.push(async move { browser.send(&form).await });
+    }
+
+    let answers = try_join_all(logins).await?;
+
+    let codes =
+        answers.iter().filter(|answer| answer.url.query_pairs().any(|(name, _)| name == "code")).count();
+    let is_unsure = answers.iter().any(|answer| answer.status == 503);
+    ensure!(codes == 1 || (codes == 0 && is_unsure), "{codes} codes: {answers:?}");
+    Ok(())
+}
+
 /// Guesses at a limit of five, and as many right passwords as one likes.
 async fn guesses(nodes: &Nodes) -> Result<()> {
     let (began, server) = (Instant::now(), nodes.server(0)?);
@@ -270,6 +297,7 @@ async fn what_may_happen_once_happens_once_at_all_nodes_together() -> Result<()>
     guesses(&nodes).await?;
     abuse_limits::failed_logins_are_counted_across_nodes(&nodes).await?;
     over_everywhere(&nodes).await?;
+    pushed_request_yields_one_code(&nodes).await?;
     taken_once(&mut nodes, false).await?;
     taken_once(&mut nodes, true).await
 }

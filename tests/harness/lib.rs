@@ -49,5 +49,5 @@ pub use nodes::{Nodes, Setup, Silence};
 pub use otp::{base32, code_at, code_now};
 pub use realm::{Person, Realm};
 pub use skip::skip;
-pub use tools::{find_program, folder, node_modules, python_with};
+pub use tools::{conda_program, find_program, folder, node_modules, python_with};
 pub use visitor::Visitor;

@@ -78,6 +78,25 @@ pub fn python_with(name: &str, requirements: &Path) -> Result<PathBuf> {
     Ok(python)
 }
 
+/// A program from the `PATH`, or else that version of its conda-forge package; `None` without `micromamba`.
+///
+/// # Errors
+/// `micromamba` fails; the error carries its output.
+pub fn conda_program(name: &str, version: &str) -> Result<Option<PathBuf>> {
+    if let Some(program) = find_program(name) {
+        return Ok(Some(program));
+    }
+    let Some(micromamba) = find_program("micromamba") else { return Ok(None) };
+    let _one = FETCHING.lock().unwrap_or_else(PoisonError::into_inner);
+    let prefix = fetched("conda")?.join(format!("{name}-{version}"));
+    let program = prefix.join("bin").join(name);
+    if !program.is_file() {
+        let create = ["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"];
+        run(Command::new(micromamba).args(create).arg(&prefix).arg(format!("{name}={version}")))?;
+    }
+    Ok(Some(program))
+}
+
 fn run(command: &mut Command) -> Result<()> {
     let output = command.output().with_context(|| format!("starting {command:?}"))?;
     if !output.status.success() {

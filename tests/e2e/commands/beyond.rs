@@ -128,7 +128,8 @@ async fn a_pushed_request_that_is_not_there_is_no_command() -> Result<()> {
     let pushed = server.writes(1, "push", shop.post("ext/par/request", &wishes)).await?;
     let request = shop.authorize(&[("request_uri", pushed.text("request_uri")?)])?;
 
-    server.writes(2, "its use, then the login", agent.sign_in(&request, &alice)).await?;
+    server.writes(0, "opening it", agent.open(&request)).await?;
+    server.writes(2, "the login, then its use", agent.sign_in(&request, &alice)).await?;
 
     assert_eq!(server.writes(0, "used up", agent.open(&request)).await?.status, 400);
     Ok(())

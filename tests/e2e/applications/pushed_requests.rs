@@ -1,0 +1,53 @@
+//! The single use of a pushed authorization request.
+
+use anyhow::Result;
+use keyraft_harness::Agent;
+use serde_json::json;
+
+use crate::{
+    keyraft,
+    shop::{REDIRECT, Shop, parameter},
+};
+
+async fn push(shop: &Shop<'_>) -> Result<String> {
+    let pushed =
+        shop.post("ext/par/request", &[("response_type", "code"), ("redirect_uri", REDIRECT)]).await?;
+    shop.authorize(&[("request_uri", pushed.text("request_uri")?)])
+}
+
+#[tokio::test]
+async fn a_pushed_request_survives_a_prefetch_and_yields_one_code() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("pushed", json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let (mut first, mut second) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let request = push(&shop).await?;
+    let prefetched = second.open(&request).await?;
+
+    let won = first.sign_in(&request, &alice).await?;
+    let lost = second.sign_in(prefetched.url.as_str(), &bob).await?;
+
+    assert_eq!(shop.redeem(&parameter(&won, "code")?).await?.status, 200);
+    assert_eq!(parameter(&lost, "error_description")?, "authentication_expired");
+    assert!(parameter(&lost, "code").is_err(), "{lost}");
+    assert_eq!(first.open(&request).await?.status, 400);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_login_may_outlast_the_request_uri_that_began_it() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("pushed", json!({ "attributes": { "parRequestUriLifespan": "3" } })).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let request = push(&shop).await?;
+    let page = agent.open(&request).await?;
+
+    tokio::time::sleep(std::time::Duration::from_millis(3_500)).await;
+
+    assert_eq!(agent.open(&request).await?.status, 400);
+    let back = agent.sign_in(page.url.as_str(), &alice).await?;
+    assert_eq!(shop.redeem(&parameter(&back, "code")?).await?.status, 200);
+    Ok(())
+}
