@@ -115,9 +115,10 @@ async fn pushed_request_yields_one_code(nodes: &Nodes) -> Result<()> {
     let pushed = shop.post(0, "ext/par/request", &form).await?;
     let mut logins = Vec::new();
     for place in 0..6 {
-        let mut request = shop.request(nodes.server(place % 3)?.url())?;
+        let node = nodes.server(place % 3)?;
+        let mut request = shop.request(node.url())?;
         request.query_pairs_mut().append_pair("request_uri", pushed.text("request_uri")?);
-        let mut browser = Agent::new(&server);
+        let mut browser = Agent::new(&node);
         let mut form = browser.open(request.as_str()).await?.form()?;
         form.fill("username", &alice.name);
         form.fill("password", &alice.password);
