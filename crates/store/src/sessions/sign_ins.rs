@@ -20,8 +20,7 @@ use crate::{
 statements! {
     PUT = "INSERT INTO server_state (name, doc, ver) VALUES ($1, $2, $3) \
            ON CONFLICT (name) DO UPDATE SET ver = excluded.ver WHERE server_state.ver < excluded.ver";
-    FIND = "SELECT name, ver FROM server_state WHERE name IN ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, \
-            $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, $24, $25)";
+    FIND = "SELECT ver FROM server_state WHERE name = $1";
     DELETE = "DELETE FROM server_state WHERE name = $1";
     STORED_SESSIONS = "SELECT sid FROM user_session WHERE sid IN ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, \
                        $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, $24, $25)";
@@ -54,12 +53,9 @@ pub async fn last_sign_ins(
     users: &[UserId],
 ) -> Result<HashMap<UserId, UnixMs>, Error> {
     let mut found = HashMap::new();
-    for users in users.chunks(ROWS) {
-        let names: HashMap<_, _> = users.iter().map(|user| (name(realm, user), user)).collect();
-        for row in on.rows(FIND, padded(names.keys().map(String::as_str))).await? {
-            if let Some(&user) = names.get(&row.text(FIND, 0)?) {
-                found.insert(user.clone(), UnixMs(row.int(FIND, 1)?));
-            }
+    for user in users {
+        if let Some(row) = on.row(FIND, args![&name(realm, user)]).await? {
+            found.insert(user.clone(), UnixMs(row.int(FIND, 0)?));
         }
     }
     Ok(found)
@@ -119,11 +115,11 @@ fn padded<'a>(keys: impl Iterator<Item = &'a str>) -> Vec<Arg> {
 /// [`PUT`] for [`ROWS`] rows at once.
 pub(super) fn put_many() -> Sql {
     static TEXT: LazyLock<String> = LazyLock::new(|| repeated(PUT.text, COLUMNS, ROWS));
-    Sql::new("keyraft_store::sessions::sign_ins::PUT_MANY", &TEXT)
+    Sql::new("keyraft_store::sessions::sign_ins::PUT_FOR_SESSIONS", &TEXT)
 }
 
 /// [`PUT`] for [`FEW`] rows at once.
 pub(super) fn put_few() -> Sql {
     static TEXT: LazyLock<String> = LazyLock::new(|| repeated(PUT.text, COLUMNS, FEW));
-    Sql::new("keyraft_store::sessions::sign_ins::PUT_FEW", &TEXT)
+    Sql::new("keyraft_store::sessions::sign_ins::PUT_FOR_FEW_SESSIONS", &TEXT)
 }
