@@ -13,6 +13,7 @@ use std::sync::{Arc, OnceLock};
 use http::StatusCode;
 use keyraft_core::{ClientView, UserRecord, eligibility};
 use keyraft_model::UserId;
+pub use keyraft_wire::oauth::token_request::GrantType;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::Oidc;

@@ -80,6 +80,8 @@ pub(crate) mod first_pages;
 pub(crate) mod sift;
 pub(crate) mod starts;
 
+pub use sift::matches;
+
 macro_rules! has_attribute {
     ($name:literal, $value:literal, $pattern:literal) => {
         concat!(

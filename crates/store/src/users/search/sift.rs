@@ -75,7 +75,7 @@ impl Candidates<'_> {
 }
 
 /// Whether a user is one that a query means, by the rules of the statements.
-fn matches(query: &UserQuery, user: &User) -> bool {
+pub fn matches(query: &UserQuery, user: &User) -> bool {
     let text = |text: &Option<String>| key(text.as_deref().unwrap_or_default());
     let held = [key(&user.username), text(&user.email), text(&user.first_name), text(&user.last_name)];
     let is_exact = query.exact == Some(true);
