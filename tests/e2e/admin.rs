@@ -160,8 +160,7 @@ async fn people_are_found_by_what_is_written_of_them() -> Result<()> {
         ("q=username:ann", &["anna", "annabel"]),
         ("q=username:anna&exact=true", &["anna"]),
         ("q=city:bern&username=ann", &["anna"]),
-        // Beside a search it counts for nothing.
-        ("q=city:bern&search=ann", &["anna", "annabel"]),
+        ("q=city:bern&search=ann", &["anna"]),
     ] {
         let listed = keyraft.read(&realm.path(&format!("/users?{query}"))).await?;
         let names: Vec<_> =

@@ -255,6 +255,20 @@ impl<'a> Scene<'a> {
         tried.push((post(), format!("{keys}/download"), file.clone()));
         tried.push((post(), format!("{keys}/generate-and-download"), file));
         tried.extend(self.attempts_from_elsewhere());
+        let patchable = [
+            String::new(),
+            format!("/users/{boss}"),
+            format!("/clients/{robot}"),
+            format!("/clients/{shop}"),
+            format!("/clients/{management}"),
+        ];
+        let updates =
+            tried.iter().filter(|(method, path, _)| method == Method::PUT && patchable.contains(path));
+        let patches: Vec<_> =
+            updates.map(|(_, path, body)| (Method::PATCH, path.clone(), body.clone())).collect();
+        tried.extend(patches);
+        tried.push((Method::PATCH, format!("/users/{boss}"), json!({"enabled": null})));
+        tried.push((post(), format!("/users/{friend}/role-mappings/realm"), json!([{"name": "wrapper"}])));
         tried.extend(Self::attempts_by_import(&gift));
         tried
     }

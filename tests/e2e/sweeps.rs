@@ -34,7 +34,8 @@ pub(crate) fn table() -> Result<Vec<Row>> {
             let (Some(method), Some(place), Some(right)) = (words.next(), words.next(), words.next()) else {
                 continue;
             };
-            let known = matches!(method, "GET" | "POST" | "PUT" | "DELETE") && place.starts_with('"');
+            let known =
+                matches!(method, "GET" | "POST" | "PUT" | "PATCH" | "DELETE") && place.starts_with('"');
             if known {
                 let path = place.trim_matches('"').to_owned();
                 rows.push(Row {
@@ -77,7 +78,7 @@ async fn ask(keyraft: &Keyraft, row: &Row, path: &str, token: Option<&str>) -> R
     if let Some(token) = token {
         request = request.bearer_auth(token);
     }
-    if matches!(row.method, Method::POST | Method::PUT) {
+    if matches!(row.method, Method::POST | Method::PUT | Method::PATCH) {
         request = request.json(&json!({}));
     }
     reply(request).await

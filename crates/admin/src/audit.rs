@@ -57,7 +57,7 @@ fn settings(row: &table::Row, cx: &Context) -> (bool, bool) {
         return (is_on(stored, enabled), is_on(stored, details));
     }
     let given = json::object(&cx.body, "RealmEventsConfigRepresentation").unwrap_or_default();
-    let after = |name: &str| if given.contains_key(name) { is_on(&given, name) } else { is_on(stored, name) };
+    let after = |name: &str| given.get(name).and_then(Value::as_bool).unwrap_or_else(|| is_on(stored, name));
     (is_on(stored, enabled) || after(enabled), after(details))
 }
 

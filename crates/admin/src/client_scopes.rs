@@ -3,7 +3,7 @@
 use keyraft_core::authority::Right;
 use serde_json::{Value, json};
 
-use crate::{context::Context, error::Error, json as body, reply::Reply, representation};
+use crate::{context::Context, error::Error, json as body, nulls, reply::Reply, representation};
 
 const UNKNOWN: &str = "Could not find client scope";
 
@@ -18,7 +18,9 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 /// The body: members that Keycloak does not know are passed over here, as it does.
 fn given(cx: &Context) -> Result<body::Object, Error> {
     cx.takes("application/json")?;
-    Ok(body::lenient_object(&cx.body, "ClientScopeRepresentation")?)
+    let mut given = body::lenient_object(&cx.body, "ClientScopeRepresentation")?;
+    nulls::strip(&mut given);
+    Ok(given)
 }
 
 /// `POST client-scopes`.

@@ -80,6 +80,19 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
+/// `PATCH clients/{client-uuid}`.
+pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let patch = crate::patch::read(&cx, "ClientRepresentation")?;
+    let has_policies = !cx.realm.client_policies().is_empty();
+    let updater = if has_policies { Some(client_policies::updater(&cx).await?) } else { None };
+    cx.core
+        .patch_client(&cx.realm, &view, &patch, &cx.authority, updater.as_ref())
+        .await
+        .map_err(refused)??;
+    Ok(Reply::Nothing)
+}
+
 /// `DELETE clients/{client-uuid}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;

@@ -61,11 +61,18 @@ fn read(cx: &Context) -> Result<Result<Vec<json::Object>, Error>, Error> {
     }
 }
 
-/// Roles that a body lists by id.
+/// The roles that a body lists by id, or else by name: in the client `containerId` if that is given, or in the realm.
 fn listed(cx: &Context, listed: &[json::Object]) -> Result<Vec<RoleId>, Error> {
-    let found = listed.iter().map(|given| {
-        let role = json::text(given, "id").and_then(|id| cx.realm.roles.find(&RoleId::from(id)));
-        role.map(|role| role.id.clone()).ok_or_else(|| Error::not_found("Could not find composite role"))
-    });
-    found.collect()
+    let find = |given: &json::Object| {
+        if let Some(id) = json::text(given, "id") {
+            return cx.realm.roles.find(&RoleId::from(id));
+        }
+        let client = json::text(given, "containerId").filter(|id| *id != cx.realm.realm.id.as_str());
+        if client.is_none() && given.get("clientRole").is_some_and(|flag| *flag == true) {
+            return None;
+        }
+        cx.realm.roles.find_by_name(client.map(ClientUuid::from).as_ref(), json::text(given, "name")?)
+    };
+    let found = listed.iter().map(|given| find(given).map(|role| role.id.clone()));
+    found.map(|id| id.ok_or_else(|| Error::not_found("Could not find composite role"))).collect()
 }

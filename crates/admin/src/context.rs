@@ -16,6 +16,7 @@ use serde_json::Value;
 use crate::{
     error::Error,
     json::{self, Object},
+    nulls,
     query::Query,
     reply::Reply,
     routes::Parameters,
@@ -75,24 +76,37 @@ impl Context {
         if self.authority.has(right) { Ok(()) } else { Err(Error::forbidden()) }
     }
 
-    /// The body as an object of that class.
+    /// The body as an object of that class, without its `null` fields.
     ///
     /// # Errors
     /// 415; 400 with the fault.
     pub(crate) fn object(&self, class: &str) -> Result<Object, Error> {
         self.takes("application/json")?;
-        let object = json::object(&self.body, class)?;
+        let mut object = json::object(&self.body, class)?;
+        nulls::strip(&mut object);
         told(class, || Value::Object(object.clone()));
         Ok(object)
     }
 
-    /// The body as a list.
+    /// The body as a map of strings, with its `null` entries.
+    ///
+    /// # Errors
+    /// 415; 400 with the fault.
+    pub(crate) fn string_map(&self) -> Result<Object, Error> {
+        self.takes("application/json")?;
+        let map = json::object(&self.body, "{t}")?;
+        told("{t}", || Value::Object(map.clone()));
+        Ok(map)
+    }
+
+    /// The body as a list, without the `null` fields of its elements.
     ///
     /// # Errors
     /// 415; 400 with the fault.
     pub(crate) fn list(&self, element: &str) -> Result<Vec<Value>, Error> {
         self.takes("application/json")?;
-        let list = json::list(&self.body, element)?;
+        let mut list = json::list(&self.body, element)?;
+        list.iter_mut().for_each(nulls::strip_within);
         told(&format!("[{element}]"), || Value::Array(list.clone()));
         Ok(list)
     }
@@ -192,18 +206,20 @@ impl Context {
         listed.collect()
     }
 
-    /// Roles of the container that a body lists with id and name.
+    /// The roles of the container that a body lists by id, by name or by both.
     ///
     /// # Errors
-    /// 400 for a body that does not read; 404 when id and name do not name a role of the container.
+    /// 400 for a body that does not read; 404 unless all that is given of a role matches one of the container.
     pub(crate) fn listed_roles(&self, container: Option<&ClientUuid>) -> Result<Vec<RoleId>, Error> {
         let listed = self.role_list()?;
         let found = listed.iter().map(|given| {
-            let id = json::text(given, "id").map(RoleId::from);
-            let role = id.and_then(|id| self.realm.roles.find(&id));
-            let is_same = |role: &&Role| {
-                role.client.as_ref() == container && Some(role.name.as_str()) == json::text(given, "name")
+            let name = json::text(given, "name");
+            let role = match json::text(given, "id") {
+                Some(id) => self.realm.roles.find(&RoleId::from(id)),
+                None => name.and_then(|name| self.realm.roles.find_by_name(container, name)),
             };
+            let is_same =
+                |role: &&Role| role.client.as_ref() == container && name.is_none_or(|name| role.name == name);
             role.filter(is_same).map(|role| role.id.clone()).ok_or_else(|| Error::not_found("Role not found"))
         });
         found.collect()

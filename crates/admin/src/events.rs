@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, query::Query, reply::Reply, representation};
 
-mod kinds;
+pub(crate) mod kinds;
 
 /// Listeners that a realm may name: Keycloak's own two.
 pub(crate) const LISTENERS: [&str; 2] = ["jboss-logging", "email"];
@@ -41,9 +41,7 @@ pub(crate) async fn set_config(cx: Context) -> Result<Reply, Error> {
     }
     let mut changed: Rest = given;
     for (name, absent) in [("eventsEnabled", json!(false)), ("eventsExpiration", json!(0))] {
-        if changed.get(name).is_none_or(Value::is_null) {
-            changed.insert(name.to_owned(), absent);
-        }
+        changed.entry(name).or_insert(absent);
     }
     cx.core.update_realm(&cx.realm, &changed, &cx.authority).await?;
     Ok(Reply::Nothing)

@@ -34,9 +34,9 @@ const TYPES: [&str; 6] = [
 /// What a provider can do, in filters.
 const CAPABILITIES: [&str; 1] = ["USER_LINKING"];
 
-/// The provider of the path.
+/// The provider that the path names by alias or `internalId`.
 fn found(cx: &Context) -> Result<&Rest, Error> {
-    brokers::find(&cx.realm.realm, cx.parameter("alias")).ok_or_else(Error::no_path)
+    brokers::find_by_alias_or_id(&cx.realm.realm, cx.parameter("alias")).ok_or_else(Error::no_path)
 }
 
 /// `GET instances`: by alias; `search` is a beginning, with `*` any text, in quotes the whole.
@@ -116,16 +116,15 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT instances/{alias}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    found(&cx)?;
+    let alias = brokers::alias(found(&cx)?);
     let given = given(&cx)?;
-    cx.core.update_broker(&cx.realm, cx.parameter("alias"), &given).await.map_err(refused)?;
+    cx.core.update_broker(&cx.realm, alias, &given).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE instances/{alias}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    found(&cx)?;
-    cx.core.delete_broker(&cx.realm, cx.parameter("alias")).await?;
+    cx.core.delete_broker(&cx.realm, brokers::alias(found(&cx)?)).await?;
     Ok(Reply::Nothing)
 }
 

@@ -9,6 +9,37 @@ use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply};
 
+/// A file format for an adapter's settings.
+pub(crate) struct Format {
+    /// Keycloak's provider id.
+    pub(crate) id: &'static str,
+    pub(crate) filename: &'static str,
+    pub(crate) media_type: &'static str,
+    write: fn(&Map<String, Value>) -> String,
+}
+
+/// The formats that are built.
+pub(crate) const FORMATS: [Format; 3] = [
+    Format {
+        id: "keycloak-oidc-keycloak-json",
+        filename: "keycloak.json",
+        media_type: "application/json",
+        write: pretty,
+    },
+    Format {
+        id: "keycloak-oidc-jboss-subsystem",
+        filename: "keycloak-oidc-subsystem.xml",
+        media_type: "application/xml",
+        write: subsystem,
+    },
+    Format {
+        id: "keycloak-oidc-jboss-subsystem-cli",
+        filename: "keycloak-oidc-subsystem.cli",
+        media_type: "text/plain",
+        write: commands,
+    },
+];
+
 /// Those of other protocols, which are not built.
 const OTHERS: [&str; 8] = [
     "keycloak-saml",
@@ -29,10 +60,10 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let covers = cx.core.covers_client(&cx.realm, &client.client, &cx.authority).await?;
     let settings = settings(&cx.realm, &cx.origin, &client, covers);
+    if let Some(format) = FORMATS.iter().find(|format| format.id == cx.parameter("providerId")) {
+        return Ok(Reply::PlainText((format.write)(&settings)));
+    }
     match cx.parameter("providerId") {
-        "keycloak-oidc-keycloak-json" => Ok(Reply::PlainText(pretty(&settings))),
-        "keycloak-oidc-jboss-subsystem" => Ok(Reply::PlainText(subsystem(&settings))),
-        "keycloak-oidc-jboss-subsystem-cli" => Ok(Reply::PlainText(commands(&settings))),
         name if OTHERS.contains(&name) => {
             let what = format!("{name} is not part of this release");
             Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what))

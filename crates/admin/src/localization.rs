@@ -36,7 +36,7 @@ pub(crate) async fn put_all(cx: Context) -> Result<Reply, Error> {
             let file = form.get("file").ok_or_else(|| Error::plain("HTTP 400 Bad Request"))?;
             json::object(file, "{t}").map_err(|_| Error::plain("Could not read file."))?
         }
-        None => match cx.object("{t}") {
+        None => match cx.string_map() {
             Err(Error::Body(Fault::Empty)) => return Err(Error::confused()),
             read => read?,
         },

@@ -33,7 +33,9 @@ fn document() -> Value {
     for route in routes::all() {
         let described = known.iter().find(|described| described.is(route));
         let query = described.map(|described| &described.query[..]).unwrap_or_default();
-        let body = match described {
+        let updated =
+            known.iter().find(|put| route.method == "PATCH" && put.method == "PUT" && put.path == route.path);
+        let body = match described.or(updated) {
             Some(described) => described.body,
             None if matches!(route.method, "POST" | "PUT") => Body::Object(""),
             None => Body::None,
@@ -81,7 +83,12 @@ fn operation(route: &Route, query: &[(&str, &str)], body: Body) -> Value {
         "parameters": parameters,
         "responses": responses(route, body),
     });
-    if let Some((kind, schema)) = content(body) {
+    if let ("PATCH", Body::Object(class)) = (route.method, body) {
+        operation["description"] =
+            json!("Applies a JSON Merge Patch (RFC 7396). A field that is null is removed.");
+        let content = json!({ crate::patch::MEDIA_TYPE: { "schema": merge_patch(class) } });
+        operation["requestBody"] = json!({ "required": true, "content": content });
+    } else if let Some((kind, schema)) = content(body) {
         operation["requestBody"] = json!({ "content": { kind: { "schema": schema } } });
     }
     operation
@@ -90,6 +97,21 @@ fn operation(route: &Route, query: &[(&str, &str)], body: Body) -> Value {
 /// An object of a class; without one, of any members.
 fn object(class: &str) -> Value {
     if class.is_empty() { json!({ "type": "object" }) } else { schema(class) }
+}
+
+/// The schema of a class in which every field, and every entry of a map, can be `null`.
+fn merge_patch(class: &str) -> Value {
+    let mut schema = schemas().shift_remove(class).unwrap_or_default();
+    for field in schema["properties"].as_object_mut().into_iter().flat_map(Map::values_mut) {
+        if field.get("$ref").is_some() {
+            *field = json!({ "type": "object", "allOf": [field.take()] });
+        }
+        if let Some(Value::Object(entry)) = field.get_mut("additionalProperties") {
+            entry.insert("nullable".to_owned(), true.into());
+        }
+        field["nullable"] = true.into();
+    }
+    schema
 }
 
 fn content(body: Body) -> Option<(&'static str, Value)> {

@@ -82,27 +82,22 @@ fn listed<'a>(cx: &Context, organizations: impl IntoIterator<Item = &'a Organiza
     Reply::Json(organizations.into_iter().map(|one| Value::Object(shown(one, brief))).collect())
 }
 
-/// Those that the query means: by attributes, or by text in the name or a domain. Who may only query sees none.
+/// Those that the query means: by attributes, and by text in the name or a domain. Who may only query sees none.
 fn searched(cx: &Context) -> Vec<&Organization> {
     if !cx.authority.has(Right::ViewOrganizations) {
         return Vec::new();
     }
     let pairs = attributes(cx.query.filled("q").unwrap_or_default());
-    if !pairs.is_empty() {
-        let has = |one: &&Organization| {
-            pairs
-                .iter()
-                .all(|(name, value)| one.attributes.get(name).is_some_and(|held| held.contains(value)))
-        };
-        return cx.realm.organizations.iter().filter(has).collect();
-    }
+    let has = |one: &&Organization| {
+        pairs.iter().all(|(name, value)| one.attributes.get(name).is_some_and(|held| held.contains(value)))
+    };
     let search = cx.query.filled("search").unwrap_or_default();
     let exact = cx.query.flag("exact").unwrap_or(false);
     let is = |name: &str| if exact { name == search } else { text::holds(name, search) };
     let fits = |one: &&Organization| {
         search.is_empty() || is(&one.name) || one.domains.iter().any(|domain| is(&domain.name))
     };
-    cx.realm.organizations.iter().filter(fits).collect()
+    cx.realm.organizations.iter().filter(has).filter(fits).collect()
 }
 
 /// `GET organizations`.

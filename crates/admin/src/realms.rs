@@ -6,7 +6,7 @@ use keyraft_core::{
 };
 use serde_json::{Value, json};
 
-use crate::{context::Context, error::Error, json, reply::Reply, representation};
+use crate::{context::Context, error::Error, json, nulls, reply::Reply, representation};
 
 /// `GET /admin/realms`: those that the caller has any authority over, whole where he may view them.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
@@ -36,8 +36,9 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
         return Err(Error::forbidden());
     }
     cx.takes("application/json")?;
-    let given = json::object(&cx.body, "RealmRepresentation")
+    let mut given = json::object(&cx.body, "RealmRepresentation")
         .map_err(|_| Error::message("unable to read contents from stream"))?;
+    nulls::strip(&mut given);
     let name = cx.core.create_realm(given, &cx.asker).await.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
         CoreError::Invalid { rule, .. } => Error::message(rule),
@@ -60,6 +61,13 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let given = cx.object("RealmRepresentation")?;
     cx.core.update_realm(&cx.realm, &given, &cx.authority).await?;
+    Ok(Reply::Nothing)
+}
+
+/// `PATCH ~`.
+pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
+    let patch = crate::patch::read(&cx, "RealmRepresentation")?;
+    cx.core.patch_realm(&cx.realm, &patch, &cx.authority).await?;
     Ok(Reply::Nothing)
 }
 

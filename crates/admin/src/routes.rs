@@ -28,7 +28,7 @@ pub(crate) type Operation = fn(Context) -> Pin<Box<dyn Future<Output = Result<Re
 
 /// One row of the table.
 pub(crate) struct Route {
-    /// `GET`, `POST`, `PUT` or `DELETE`.
+    /// `GET`, `POST`, `PUT`, `PATCH` or `DELETE`.
     pub(crate) method: &'static str,
     /// The path; `~` stands for `/admin/realms/{realm}`, `{name*}` for one or more segments.
     pub(crate) path: &'static str,
@@ -226,6 +226,14 @@ pub(crate) fn says_no_cache(route: &Route) -> bool {
     }
 }
 
+/// The methods that a CORS preflight response allows: Keycloak's, and `PATCH` if the preflight asks for it.
+pub(crate) fn cors_methods(headers: &http::HeaderMap) -> &'static str {
+    match headers.get(http::header::ACCESS_CONTROL_REQUEST_METHOD) {
+        Some(method) if method == "PATCH" => "DELETE, POST, GET, PUT, PATCH",
+        _ => "DELETE, POST, GET, PUT",
+    }
+}
+
 struct Row {
     route: &'static Route,
     segments: Vec<&'static str>,
@@ -306,7 +314,8 @@ pub(crate) fn find(method: &str, path: &[String]) -> Match {
         }
     }
     let has_method = TABLE.iter().any(|row| row.class == class && row.route.method == method);
-    if has_method && class > 1 { Match::NotFound } else { Match::WrongMethod }
+    // Keycloak has no `PATCH`, so it answers 405 wherever Keyraft has none.
+    if has_method && class > 1 && method != "PATCH" { Match::NotFound } else { Match::WrongMethod }
 }
 
 #[cfg(test)]

@@ -1,14 +1,17 @@
 //! `GET /admin/serverinfo`: what tools ask a server about itself before they talk to it.
 
+mod features;
+mod providers;
+
 use keyraft_core::{
     authority::{MASTER, Right},
-    components, contents,
     mappers::TYPES,
     policies::password,
 };
+use keyraft_crypto::keys::Algorithm;
 use serde_json::{Map, Value, json};
 
-use crate::{components::described, context::Context, error::Error, reply::Reply};
+use crate::{context::Context, error::Error, events::kinds, installation, reply::Reply};
 
 /// The release of Keycloak whose API this one is.
 const SPEAKS: &str = "26.7.3";
@@ -25,42 +28,32 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
         shown.insert("systemInfo".to_owned(), system(now.0));
         shown.insert("cpuInfo".to_owned(), json!({"processorCount": processors()}));
     }
-    shown.insert(
-        "profileInfo".to_owned(),
-        json!({
-            "name": "default",
-            "disabledFeatures": [],
-            "previewFeatures": [],
-            "experimentalFeatures": [],
-        }),
-    );
-    shown.insert("features".to_owned(), json!([]));
+    shown.insert("profileInfo".to_owned(), features::profile());
+    shown.insert("features".to_owned(), features::all());
     shown.insert(
         "cryptoInfo".to_owned(),
         json!({
             "cryptoProvider": "aws-lc-rs",
             "supportedKeystoreTypes": [],
-            "clientSignatureSymmetricAlgorithms": ["HS256", "HS384", "HS512"],
-            "clientSignatureAsymmetricAlgorithms":
-                ["ES256", "ES384", "ES512", "EdDSA", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512"],
+            "clientSignatureSymmetricAlgorithms": sorted(&Algorithm::SYMMETRIC),
+            "clientSignatureAsymmetricAlgorithms": sorted(&Algorithm::ASYMMETRIC),
         }),
     );
     shown.insert("themes".to_owned(), themes());
-    shown.insert("socialProviders".to_owned(), json!([]));
-    shown.insert("identityProviders".to_owned(), json!([]));
-    shown.insert("providers".to_owned(), providers());
+    shown.insert("socialProviders".to_owned(), providers::social());
+    shown.insert("identityProviders".to_owned(), providers::identity());
+    shown.insert("providers".to_owned(), providers::by_spi());
     shown.insert("protocolMapperTypes".to_owned(), mapper_types());
     shown.insert("builtinProtocolMappers".to_owned(), json!({}));
-    shown.insert("clientInstallations".to_owned(), json!({}));
-    let types = components::types().map(|(name, of)| (name.to_owned(), described(of)));
-    shown.insert("componentTypes".to_owned(), types.collect());
+    shown.insert("clientInstallations".to_owned(), installations());
+    shown.insert("componentTypes".to_owned(), providers::component_types());
     shown.insert("passwordPolicies".to_owned(), policies());
     shown.insert(
         "enums".to_owned(),
         json!({
             "operationType": ["ACTION", "CREATE", "DELETE", "UPDATE"],
-            "resourceType": [],
-            "eventType": keyraft_core::events::usual_kinds().collect::<Vec<_>>(),
+            "resourceType": kinds::resources().collect::<Vec<_>>(),
+            "eventType": kinds::events().collect::<Vec<_>>(),
         }),
     );
     shown.insert("parameterizedScopeTypes".to_owned(), json!([]));
@@ -115,24 +108,25 @@ fn themes() -> Value {
     themes.into_iter().map(|(kind, names)| (kind.to_owned(), named(names))).collect::<Map<_, Value>>().into()
 }
 
-/// Names that tools look for before they use them.
-fn providers() -> Value {
-    let of = |names: &[&str]| {
-        let providers: Map<String, Value> =
-            names.iter().map(|name| ((*name).to_owned(), json!({"order": 0}))).collect();
-        json!({"internal": false, "providers": providers})
-    };
-    json!({
-        "eventsListener": of(&["jboss-logging"]),
-        "keys": of(&["rsa-generated", "rsa-enc-generated", "hmac-generated", "aes-generated", "ecdsa-generated", "rsa"]),
-        "login-protocol": of(&["openid-connect"]),
-        "password-hashing": of(&["argon2", "pbkdf2-sha512", "pbkdf2-sha256", "pbkdf2"]),
-        "password-policy": of(&password::NAMES),
-        "protocol-mapper": of(TYPES),
-        "required-action": of(&contents::required_actions().collect::<Vec<_>>()),
-        "signature": of(&["ES256", "ES384", "ES512", "EdDSA", "HS256", "HS384", "HS512", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512"]),
-        "user-profile": of(&["declarative-user-profile"]),
-    })
+fn sorted(algorithms: &[Algorithm]) -> Vec<&'static str> {
+    let mut names: Vec<_> = algorithms.iter().map(|algorithm| algorithm.as_str()).collect();
+    names.sort_unstable();
+    names
+}
+
+fn installations() -> Value {
+    let formats = installation::FORMATS.iter().map(|format| {
+        json!({
+            "id": format.id,
+            "protocol": "openid-connect",
+            "downloadOnly": false,
+            "displayType": format.filename,
+            "helpText": "",
+            "filename": format.filename,
+            "mediaType": format.media_type,
+        })
+    });
+    json!({"openid-connect": formats.collect::<Value>()})
 }
 
 /// Kinds of protocol mappers, by name.

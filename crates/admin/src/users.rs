@@ -4,7 +4,10 @@ use keyraft_core::{
     authority::Right,
     brokers, links,
     user_profile::Editor,
-    users::{UserQuery, search::LinkQuery},
+    users::{
+        UserQuery,
+        search::{self, LinkQuery},
+    },
 };
 use keyraft_model::User;
 use serde_json::{Value, json};
@@ -13,6 +16,7 @@ use crate::{
     context::{Context, told},
     credentials,
     error::Error,
+    json::Object,
     query::{DEFAULT_MAX, Page, Query},
     reply::Reply,
     representation,
@@ -38,8 +42,8 @@ pub(crate) async fn found(cx: &Context, page: Page) -> Result<Vec<User>, Error> 
 }
 
 async fn matching(cx: &Context, query: &UserQuery, page: Page) -> Result<Vec<User>, Error> {
-    Ok(match ids(&cx.query) {
-        Some(ids) => page.of(by_ids(cx, ids).await?),
+    Ok(match looked_up(cx).await? {
+        Some(users) => page.of(users),
         None => cx.core.list_users(&cx.realm, query, page.offset(), page.limit()).await?,
     })
 }
@@ -50,8 +54,8 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let Some(query) = query.filter(|_| cx.authority.has(Right::ViewUsers)) else {
         return Ok(Reply::Json(json!(0)));
     };
-    let count = match ids(&cx.query) {
-        Some(ids) => i64::try_from(by_ids(&cx, ids).await?.len()).unwrap_or(i64::MAX),
+    let count = match looked_up(&cx).await? {
+        Some(users) => i64::try_from(users.len()).unwrap_or(i64::MAX),
         None => cx.core.count_users(&cx.realm, &query).await?,
     };
     Ok(Reply::Json(json!(count)))
@@ -72,69 +76,79 @@ pub(crate) async fn listed(cx: &Context, users: &[User], access: bool) -> Result
     crate::user_sessions::with_last_sign_in(cx, shown.collect()).await
 }
 
-/// The ids of `search=id:a b`.
-fn ids(query: &Query) -> Option<Vec<&str>> {
-    let ids = query.get("search")?.trim().strip_prefix("id:")?;
-    Some(ids.split_whitespace().take(DEFAULT_MAX).collect())
-}
-
-async fn by_ids(cx: &Context, ids: Vec<&str>) -> Result<Vec<User>, Error> {
+/// The users of `search=id:a b`, `username:a b` or `email:a b` that also match `q`; `None` for any other search.
+async fn looked_up(cx: &Context) -> Result<Option<Vec<User>>, Error> {
+    let prefixed = cx.query.get("search").and_then(|search| search.trim().split_once(':'));
+    let Some((field @ ("id" | "username" | "email"), terms)) = prefixed else { return Ok(None) };
+    let any = UserQuery { service_accounts: true, ..UserQuery::default() };
     let mut users = Vec::new();
-    for id in ids {
-        users.extend(cx.core.user(&cx.realm, &id.into()).await?.map(|record| record.user.clone()));
+    for term in terms.split_whitespace().take(DEFAULT_MAX) {
+        let mut exact = UserQuery { exact: Some(true), ..any.clone() };
+        match field {
+            "id" => {
+                users.extend(cx.core.user(&cx.realm, &term.into()).await?.map(|record| record.user.clone()));
+                continue;
+            }
+            "username" => exact.username = Some(term.to_owned()),
+            _ => exact.email = Some(term.to_owned()),
+        }
+        let page = Page { first: 0, max: Some(DEFAULT_MAX) };
+        users.extend(cx.core.list_users(&cx.realm, &exact, page.offset(), page.limit()).await?);
     }
-    Ok(users)
+    let filter = with_q(UserQuery { exact: cx.query.flag("exact"), ..any }, &cx.query);
+    users.retain(|user| filter.as_ref().is_some_and(|filter| search::matches(filter, user)));
+    Ok(Some(users))
 }
 
-/// What a query asks for; `None` when nobody can match.
+/// The search that a request's parameters describe; `None` when no user can match.
 fn query(query: &Query) -> Result<Option<UserQuery>, Error> {
     let text = |name: &str| query.filled(name).map(str::to_owned);
-    let (created_after, created_before) =
-        (query.date("createdAfter", false)?, query.date("createdBefore", false)?);
     let search = text("search").map(|search| search.trim().to_owned()).filter(|search| !search.is_empty());
-    let mut fields = [text("username"), text("email"), text("firstName"), text("lastName")];
-    // Beside `search` nothing else is looked for.
-    let mut pairs = attributes(query.filled("q").filter(|_| search.is_none()).unwrap_or_default());
-    if pairs.iter().any(|(key, _)| key.is_empty()) {
-        return Ok(None);
-    }
-    // `q` may name what every user has, and goes before what the query says of it.
-    let mut named = |name: &str| {
-        let place = pairs.iter().position(|(key, _)| key == name)?;
-        Some(pairs.remove(place).1)
-    };
-    for (field, name) in fields.iter_mut().zip(["username", "email", "firstName", "lastName"]) {
-        *field = named(name).or(field.take());
-    }
-    let mut flag = |name: &str| named(name).map(|value| value == "true").or(query.flag(name));
-    let (enabled, email_verified) = (flag("enabled"), flag("emailVerified"));
-    let exact = query.flag("exact");
-    let by_field = search.is_none()
-        && (fields.iter().any(Option::is_some)
-            || ["enabled", "emailVerified"].iter().any(|name| query.filled(name).is_some())
-            || enabled.or(email_verified).is_some()
-            || exact.is_some()
-            || created_after.or(created_before).is_some());
+    // As in Keycloak, `search` overrides the parameters for the fields that it covers.
+    let field = |name: &str| text(name).filter(|_| search.is_none());
     let (provider, subject) = (text("idpAlias"), text("idpUserId"));
     let linked = provider.is_some() || subject.is_some();
     let linked = linked
         .then(|| LinkQuery { provider: provider.unwrap_or_default(), subject: subject.unwrap_or_default() });
-    let [username, email, first_name, last_name] = if search.is_some() { Default::default() } else { fields };
-    Ok(Some(UserQuery {
+    let parameters = UserQuery {
+        username: field("username"),
+        email: field("email"),
+        first_name: field("firstName"),
+        last_name: field("lastName"),
         search,
-        username,
-        email,
-        first_name,
-        last_name,
-        exact,
-        enabled,
-        email_verified,
-        created_after,
-        created_before,
-        attributes: pairs,
-        service_accounts: by_field,
+        exact: query.flag("exact"),
+        enabled: query.flag("enabled"),
+        email_verified: query.flag("emailVerified"),
+        created_after: query.date("createdAfter", false)?,
+        created_before: query.date("createdBefore", false)?,
         linked,
-    }))
+        ..UserQuery::default()
+    };
+    let Some(mut wanted) = with_q(parameters, query) else { return Ok(None) };
+    let fields = [&wanted.username, &wanted.email, &wanted.first_name, &wanted.last_name];
+    wanted.service_accounts = wanted.search.is_none()
+        && (fields.iter().any(|field| field.is_some())
+            || ["enabled", "emailVerified"].iter().any(|name| query.filled(name).is_some())
+            || wanted.enabled.or(wanted.email_verified).or(wanted.exact).is_some()
+            || wanted.created_after.or(wanted.created_before).is_some());
+    Ok(Some(wanted))
+}
+
+/// Adds the conditions of `q`, which override parameters of the same name; `None` when no user can match.
+fn with_q(mut wanted: UserQuery, query: &Query) -> Option<UserQuery> {
+    for (name, value) in attributes(query.filled("q").unwrap_or_default()) {
+        match name.as_str() {
+            "" => return None,
+            "username" => wanted.username = Some(value),
+            "email" => wanted.email = Some(value),
+            "firstName" => wanted.first_name = Some(value),
+            "lastName" => wanted.last_name = Some(value),
+            "enabled" => wanted.enabled = Some(value == "true"),
+            "emailVerified" => wanted.email_verified = Some(value == "true"),
+            _ => wanted.attributes.push((name, value)),
+        }
+    }
+    Some(wanted)
 }
 
 /// The pairs of `q`: `key:value key2:"value two"`. What is no pair is passed over; a key may be empty.
@@ -198,11 +212,24 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let given = cx.object("UserRepresentation");
     let given = given.map_err(|error| error.of_nothing(|| Error::message("Could not update user!")))?;
-    if given.get("credentials").and_then(Value::as_array).is_some_and(|new| !new.is_empty()) {
-        credentials::may_be_held_by(&record.user)?;
-    }
+    check_credentials(&record.user, &given)?;
     cx.core.update_user(&cx.realm, &record, &given, &cx.authority, &cx.ip()).await?;
     Ok(Reply::Nothing)
+}
+
+/// `PATCH users/{user-id}`.
+pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let patch = crate::patch::read(&cx, "UserRepresentation")?;
+    check_credentials(&record.user, &patch)?;
+    cx.core.patch_user(&cx.realm, &record, &patch, &cx.authority, &cx.ip()).await?;
+    Ok(Reply::Nothing)
+}
+
+/// Refuses an update that gives credentials to a service account.
+fn check_credentials(user: &User, given: &Object) -> Result<(), Error> {
+    let has_any = given.get("credentials").and_then(Value::as_array).is_some_and(|new| !new.is_empty());
+    if has_any { credentials::may_be_held_by(user) } else { Ok(()) }
 }
 
 /// `DELETE users/{user-id}`.

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 pub(crate) use self::check::unaddressable;
 pub use self::{
     mappers::{find_mapper, mappers_of},
-    providers::{MapperType, Provider, mapper_type, provider},
+    providers::{MapperType, Provider, mapper_type, mapper_types, provider, providers},
 };
 use crate::{
     Core, Error, RealmView, audit, organizations,
@@ -25,7 +25,7 @@ use crate::{
 /// Where a realm keeps its providers.
 const INSTANCES: &str = "identityProviders";
 
-/// Switches that are shown while they are on.
+/// The booleans that are shown only if they were given.
 const SWITCHES: [&str; 6] = [
     "trustEmail",
     "storeToken",
@@ -34,6 +34,9 @@ const SWITCHES: [&str; 6] = [
     "linkOnly",
     "hideOnLogin",
 ];
+
+/// The fields of a representation that are derived or obsolete.
+const NOT_STORED: [&str; 3] = ["types", "updateProfileFirstLogin", "updateProfileFirstLoginMode"];
 
 /// Members of a configuration that are never shown.
 const SECRETS: [&str; 2] = ["clientSecret", "signingKey"];
@@ -51,6 +54,12 @@ pub fn all(realm: &Realm) -> Vec<&Rest> {
 /// The provider of that alias.
 pub fn find<'a>(realm: &'a Realm, wanted: &str) -> Option<&'a Rest> {
     list(realm, INSTANCES).find(|broker| alias(broker) == wanted)
+}
+
+/// The identity provider with that alias, or else with that `internalId`.
+pub fn find_by_alias_or_id<'a>(realm: &'a Realm, wanted: &str) -> Option<&'a Rest> {
+    find(realm, wanted)
+        .or_else(|| list(realm, INSTANCES).find(|broker| text(broker, "internalId") == Some(wanted)))
 }
 
 /// The identity provider with that alias, unless it is disabled.
@@ -71,6 +80,20 @@ pub(crate) fn release(realm: &mut Realm, is_its: impl Fn(&Rest) -> bool) -> Resu
         if is_its(broker) {
             broker.shift_remove(organizations::OF_BROKER);
             was_any = true;
+        }
+    }
+    Ok(was_any)
+}
+
+/// Points the providers that use the flow `was` to its new alias. Returns whether there were any.
+pub(crate) fn rename_flow(realm: &mut Realm, was: &str, is: &str) -> Result<bool, Error> {
+    let mut was_any = false;
+    for broker in list_mut(realm, INSTANCES)? {
+        for binding in ["firstBrokerLoginFlowAlias", "postBrokerLoginFlowAlias"] {
+            if let Some(alias) = broker.get_mut(binding).filter(|alias| *alias == was) {
+                *alias = is.into();
+                was_any = true;
+            }
         }
     }
     Ok(was_any)
@@ -119,7 +142,7 @@ pub fn shown(broker: &Rest, brief: bool) -> Rest {
     let provider = provider(kind(broker));
     for name in SWITCHES {
         let fixed = name == "hideOnLogin" && kind(broker) == "kubernetes";
-        put(name, Some(json!(true)).filter(|_| fixed || is_on(broker, name, false)));
+        put(name, if fixed { Some(json!(true)) } else { of(name).filter(Value::is_boolean) });
     }
     for name in ["firstBrokerLoginFlowAlias", "postBrokerLoginFlowAlias", "organizationId"] {
         put(name, of(name));
@@ -152,7 +175,9 @@ pub fn config(broker: &Rest) -> Rest {
 /// A provider as a realm keeps it, from a representation; `was`: what it is instead of.
 fn stored(given: &Rest, was: Option<&Rest>) -> Rest {
     let mut broker = given.clone();
-    broker.retain(|name, value| !value.is_null() && name != "types" && !name.starts_with('_'));
+    broker.retain(|name, value| {
+        !value.is_null() && !NOT_STORED.contains(&name.as_str()) && !name.starts_with('_')
+    });
     let id = was.and_then(|was| was.get("internalId")).or_else(|| given.get("internalId")).cloned();
     let id = id.filter(Value::is_string).unwrap_or_else(|| json!(keyraft_crypto::random::uuid()));
     broker.insert("internalId".into(), id);
@@ -160,6 +185,10 @@ fn stored(given: &Rest, was: Option<&Rest>) -> Rest {
     let before = was.map(config).unwrap_or_default();
     let mut config = config(given);
     config.retain(|_, value| value.as_str().is_some_and(|value| !value.is_empty()));
+    // The form of `hideOnLogin` before Keycloak 26.
+    if let Some(Value::String(hidden)) = config.shift_remove("hideOnLoginPage") {
+        broker.insert("hideOnLogin".into(), hidden.eq_ignore_ascii_case("true").into());
+    }
     for name in SECRETS {
         if config.get(name).is_some_and(|value| value == MASKED) {
             config.shift_remove(name);
@@ -192,6 +221,18 @@ pub(crate) fn imported(view: &RealmView, given: &Rest) -> Result<Rest, Error> {
     let broker = stored(given, None);
     check::all(view, given, &broker)?;
     Ok(broker)
+}
+
+/// Gives an id to each provider and mapper of an imported realm that has none, so that the admin API can address it.
+pub(crate) fn assign_ids(realm: &mut Realm) {
+    for (list, field) in [(INSTANCES, "internalId"), (mappers::MAPPERS, "id")] {
+        let entries = realm.rest.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        for entry in entries.filter_map(Value::as_object_mut) {
+            if text(entry, field).is_none_or(str::is_empty) {
+                entry.insert(field.to_owned(), keyraft_crypto::random::uuid().into());
+            }
+        }
+    }
 }
 
 /// A mapper as an import brings it.
@@ -326,11 +367,11 @@ mod tests {
     }
 
     #[test]
-    fn switches_are_shown_while_they_are_on() {
+    fn booleans_are_shown_as_they_were_given() {
         let shown = |body: Value| shown(&given(&body), false);
 
         let plain = shown(json!({"alias": "g", "providerId": "google", "trustEmail": false}));
-        assert_eq!(plain.get("trustEmail"), None);
+        assert_eq!((plain.get("trustEmail"), plain.get("linkOnly")), (Some(&json!(false)), None));
         assert_eq!(plain["config"]["issuer"], "https://accounts.google.com");
         assert_eq!(plain["types"], json!([]));
         let full = shown(json!({"alias": "o", "providerId": "oidc", "trustEmail": true, "enabled": false}));

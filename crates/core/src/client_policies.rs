@@ -23,3 +23,15 @@ pub(crate) use engine::unenforced;
 pub use executors::selected_flows;
 pub use updater::{Source, Updater};
 pub use violation::Violation;
+
+use crate::support::Support;
+
+/// The provider ids of the conditions that are built.
+pub fn condition_ids() -> impl Iterator<Item = &'static str> {
+    conditions::REGISTRY.iter().filter(|row| row.support != Support::Refuses).map(|row| row.id)
+}
+
+/// The provider ids of the executors that are built.
+pub fn executor_ids() -> impl Iterator<Item = &'static str> {
+    executors::REGISTRY.iter().filter(|row| row.support != Support::Refuses).map(|row| row.id)
+}

@@ -4,6 +4,7 @@
 //! not change or renew what the client proves itself with.
 
 mod levels;
+mod patch;
 mod rules;
 mod session_limits;
 mod set_up;
@@ -148,16 +149,29 @@ impl Core {
         given: &Rest,
         by: &Authority,
     ) -> Result<(), Error> {
+        let change = |stored: &Client, now: UnixMs| changed_client(realm, stored, given, now);
+        self.update_client_with(realm, view, given.contains_key("protocolMappers"), &change, by).await
+    }
+
+    /// Validates and stores the client that `change` makes of the stored one.
+    async fn update_client_with(
+        &self,
+        realm: &RealmView,
+        view: &ClientView,
+        sets_mappers: bool,
+        change: &(dyn Fn(&Client, UnixMs) -> Result<Client, Error> + Sync),
+        by: &Authority,
+    ) -> Result<(), Error> {
         let current = &view.client;
         if self.is_management(realm, &current.id).await? {
             return Err(Error::Denied("authority over a realm is made of this client's roles"));
         }
         self.may_change(realm, current, by).await?;
         let now = self.sessions.view().await?.now();
-        let changed = changed_client(realm, current, given, now)?;
+        let changed = change(current, now)?;
         check_in(realm, &changed)?;
         self.check_sector(&changed, &changed.protocol_mappers).await?;
-        if given.contains_key("protocolMappers") {
+        if sets_mappers {
             // One that an import brought and that does not run must not keep its client from being changed.
             let is_idle = |mapper| {
                 crate::mappers::bounds::excess(mapper).is_some() && current.protocol_mappers.contains(mapper)
@@ -171,7 +185,9 @@ impl Core {
         let written = self
             .write(async |tx| {
                 let found = clients::find(&tx, of, id).await?.ok_or(Error::NotFound("client"))?;
-                let changed = changed_client(realm, &found.value, given, now)?;
+                let changed = change(&found.value, now)?;
+                // Two changes that are valid alone can be invalid together.
+                check_in(realm, &changed)?;
                 clients::update(&tx, of, &changed, found.ver).await?;
                 keep_service_account(&tx, realm, &changed, default_role, now).await?;
                 Ok::<_, Error>(())

@@ -86,7 +86,13 @@ impl Core {
         };
         provider(&component.provider_type, &component.provider_id).ok_or_else(unknown)?;
         let mut is_masked = false;
-        for (name, values) in multi_attributes(given, "config").unwrap_or_default() {
+        let config = multi_attributes(given, "config").unwrap_or_default();
+        // An entry that is `null` or an empty list removes the stored one.
+        let named = given.get("config").and_then(serde_json::Value::as_object);
+        component.config.retain(|name, _| {
+            config.contains_key(name) || named.is_none_or(|named| !named.contains_key(name))
+        });
+        for (name, values) in config {
             is_masked |= name == BIND_SECRET && values.iter().any(|value| value == MASKED);
             if values.iter().all(|value| value.trim().is_empty()) {
                 component.config.shift_remove(&name);

@@ -4,6 +4,7 @@
 //! function of [`Flows`], and what differs afterwards is written in the same transaction.
 
 mod actions;
+mod order;
 pub mod providers;
 mod tree;
 mod walk;
@@ -13,6 +14,7 @@ use std::collections::HashMap;
 pub use actions::{Actions, shift};
 use keyraft_model::{Flow, FlowId, RealmId};
 use keyraft_store::{Error as StoreError, Source, Tx, Versioned, clients, flows as rows, realms};
+pub use order::top_level;
 pub use tree::{Flows, NewFlow};
 pub(crate) use walk::endless;
 pub use walk::{Step, walk};
@@ -132,14 +134,18 @@ impl Core {
     }
 }
 
-/// The row versions of flows and configurations, by id.
-type Versions = HashMap<FlowId, i64>;
+/// The row versions of flows and of configurations, by id. A flow and a configuration can have the same id.
+struct Versions {
+    flows: HashMap<FlowId, i64>,
+    configs: HashMap<FlowId, i64>,
+}
 
 async fn load(on: &impl Source, realm: &RealmId) -> Result<(Flows, Versions), StoreError> {
     let (flows, configs) = (rows::list(on, realm).await?, rows::list_configs(on, realm).await?);
-    let mut versions = Versions::new();
-    versions.extend(flows.iter().map(|found| (found.value.id.clone(), found.ver)));
-    versions.extend(configs.iter().map(|found| (found.value.id.clone(), found.ver)));
+    let versions = Versions {
+        flows: flows.iter().map(|found| (found.value.id.clone(), found.ver)).collect(),
+        configs: configs.iter().map(|found| (found.value.id.clone(), found.ver)).collect(),
+    };
     let all = Flows { flows: values(flows), configs: values(configs) };
     Ok((all, versions))
 }
@@ -162,13 +168,13 @@ async fn write(
         rows::delete_config(tx, realm, &old.id).await?;
     }
     for flow in after.flows.iter().filter(|flow| !before.flows.contains(flow)) {
-        match versions.get(&flow.id) {
+        match versions.flows.get(&flow.id) {
             Some(ver) => rows::update(tx, realm, flow, *ver).await?,
             None => rows::insert(tx, realm, flow).await?,
         };
     }
     for config in after.configs.iter().filter(|config| !before.configs.contains(config)) {
-        match versions.get(&config.id) {
+        match versions.configs.get(&config.id) {
             Some(ver) => rows::update_config(tx, realm, config, *ver).await?,
             None => rows::insert_config(tx, realm, config).await?,
         };
@@ -184,13 +190,14 @@ async fn is_overridden(tx: &Tx, realm: &RealmId, flow: &FlowId) -> Result<bool, 
     Ok(all.iter().any(|client| leads_there(&client.value.authentication_flow_binding_overrides)))
 }
 
-/// The realm's doors name flows by alias: those that led to `was` lead to `is`.
+/// Updates the flow bindings of the realm and its identity providers, which name a flow by alias.
 async fn rebind(tx: &Tx, id: &RealmId, was: &str, is: &str) -> Result<(), FlowError> {
     let found = realms::find(tx, id).await?.ok_or(Error::NotFound("realm"))?;
-    if was == is || !found.value.bound_flows().contains(&was) {
+    let mut realm = found.value;
+    if was == is || !(crate::brokers::rename_flow(&mut realm, was, is)? || realm.bound_flows().contains(&was))
+    {
         return Ok(());
     }
-    let mut realm = found.value;
     for door in [
         &mut realm.browser_flow,
         &mut realm.registration_flow,

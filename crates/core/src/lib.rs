@@ -52,6 +52,7 @@ pub mod logout;
 pub mod loops;
 pub mod mail;
 pub mod mappers;
+mod merge_patch;
 pub mod organization_index;
 pub mod organizations;
 pub mod outbound;

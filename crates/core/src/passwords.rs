@@ -154,7 +154,9 @@ impl Core {
     }
 }
 
-/// Stores a user's new password. The previous one joins the history, which is trimmed to what the policy needs.
+/// Stores a user's new password under the id and at the position of the previous one, as Keycloak does.
+///
+/// The previous one joins the history, which is trimmed to what the policy needs.
 pub(crate) async fn replace(
     tx: &Tx,
     (realm, user): (&RealmId, &UserId),
@@ -162,24 +164,36 @@ pub(crate) async fn replace(
     policy: &PasswordPolicy,
     now: UnixMs,
 ) -> Result<(), keyraft_store::Error> {
-    let stored: Vec<_> =
-        credentials::list(tx, realm, user).await?.into_iter().map(|held| held.value).collect();
-    let kept: Vec<_> = remembered(policy, &stored, now).map(|kept| kept.id.clone()).collect();
-    let mut previous = None;
-    for held in stored {
-        let is_kept = kept.contains(&held.id);
-        if held.kind == PASSWORD || (held.kind == PASSWORD_HISTORY && !is_kept) {
+    let rows = credentials::list(tx, realm, user).await?;
+    let stored: Vec<_> = rows.iter().map(|row| row.value.clone()).collect();
+    let kept: Vec<_> = remembered(policy, &stored, now).map(|kept| &kept.id).collect();
+    let previous = rows.into_iter().find(|row| row.value.kind == PASSWORD);
+    for held in stored.iter().filter(|held| previous.as_ref().is_none_or(|row| row.value.id != held.id)) {
+        if held.kind == PASSWORD || (held.kind == PASSWORD_HISTORY && !kept.contains(&&held.id)) {
             credentials::delete(tx, realm, user, &held.id).await?;
         }
-        if held.kind == PASSWORD && is_kept && previous.is_none() {
-            previous = Some(held);
-        }
     }
-    if let Some(previous) = previous {
-        let entry = Credential { id: random::uuid().into(), kind: PASSWORD_HISTORY.into(), ..previous };
-        credentials::insert(tx, realm, user, &entry).await?;
+    let Some(previous) = previous else {
+        return credentials::insert(tx, realm, user, password).await.map(drop);
+    };
+    credentials::update(tx, realm, user, &successor(&previous.value, password), previous.ver).await?;
+    if kept.contains(&&previous.value.id) {
+        let (id, kind) = (random::uuid().into(), PASSWORD_HISTORY.into());
+        credentials::insert(tx, realm, user, &Credential { id, kind, ..previous.value }).await?;
     }
-    credentials::insert(tx, realm, user, password).await.map(drop)
+    Ok(())
+}
+
+/// A new password in the place of the previous one.
+fn successor(previous: &Credential, password: &Credential) -> Credential {
+    // Reset links and logins in progress detect a password change by id and date, so the date must differ.
+    let is_same_date = password.created_date == previous.created_date;
+    Credential {
+        id: previous.id.clone(),
+        priority: previous.priority,
+        created_date: password.created_date.wrapping_add(i64::from(is_same_date)),
+        ..password.clone()
+    }
 }
 
 /// Checks a new password but for its history.
@@ -242,6 +256,16 @@ mod tests {
 
         assert_eq!(ids("passwordHistory(2)", &stored, 4), ["c", "b"]);
         assert!(ids("", &stored, 4).is_empty());
+    }
+
+    #[test]
+    fn new_password_keeps_the_id_and_never_the_date() {
+        let previous = stored("a", PASSWORD, 5);
+
+        for (date, expected) in [(5, 6), (9, 9)] {
+            let next = successor(&previous, &stored("b", PASSWORD, date));
+            assert_eq!((next.id.as_str(), next.created_date), ("a", expected));
+        }
     }
 
     #[test]

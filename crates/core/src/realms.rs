@@ -1,6 +1,7 @@
 //! Realms: making, changing and deleting them.
 
 mod check;
+mod patch;
 mod settings;
 
 use keyraft_cluster::{command::FenceScope, session::Kind};
@@ -18,6 +19,7 @@ use crate::{
 };
 use check::{check, is_ssl_required, no_reserved};
 use settings::changed;
+pub(crate) use settings::settle_shared_emails;
 
 /// What reads back instead of a secret; coming in, it means "as it is".
 pub const MASKED: &str = "**********";
@@ -96,6 +98,17 @@ impl Core {
     /// [`Error::Conflict`] when the new name is taken, [`Error::Invalid`] with Keycloak's sentence, [`Error::Denied`]
     /// for a new default group that gives authority which the caller does not have.
     pub async fn update_realm(&self, view: &RealmView, given: &Rest, by: &Authority) -> Result<(), Error> {
+        self.update_realm_with(view, given, &|stored| changed(stored, given), by).await
+    }
+
+    /// Validates and stores the settings that `change` makes of the stored ones by applying `given`.
+    async fn update_realm_with(
+        &self,
+        view: &RealmView,
+        given: &Rest,
+        change: &(dyn Fn(&Realm) -> Result<Realm, Error> + Sync),
+        by: &Authority,
+    ) -> Result<(), Error> {
         let name = text(given, "realm").unwrap_or(&view.realm.realm);
         if name != view.realm.realm {
             if view.realm.realm == MASTER {
@@ -106,7 +119,7 @@ impl Core {
                 return Err(Error::Conflict { what: "realm", name: name.to_owned() });
             }
         }
-        let wanted = changed(&view.realm, given)?;
+        let wanted = change(&view.realm)?;
         // Its administrators' tokens would stop working, so nobody could enable it again.
         if view.realm.realm == MASTER && view.realm.enabled && !wanted.enabled {
             return Err(invalid("enabled", "Can't disable master realm"));
@@ -118,7 +131,9 @@ impl Core {
         let written = self
             .write(async |tx| {
                 let found = realms::find(&tx, id).await?.ok_or(Error::NotFound("realm"))?;
-                let mut changed = changed(&found.value, given)?;
+                let mut changed = change(&found.value)?;
+                // Two changes that are valid alone can be invalid together.
+                check(&changed, view)?;
                 if let Some(groups) = &default_groups {
                     changed.default_groups.clone_from(groups);
                 }

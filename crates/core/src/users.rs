@@ -7,6 +7,7 @@
 
 mod names;
 mod own_profile;
+mod patch;
 
 use keyraft_crypto::Secret;
 use keyraft_model::{
@@ -133,6 +134,19 @@ impl Core {
         by: &Authority,
         ip: &str,
     ) -> Result<(), Error> {
+        self.update_user_with(realm, record, &|_| Ok(given.clone()), by, ip).await
+    }
+
+    /// Updates a user with a representation whose `attributes` may depend on the stored user.
+    async fn update_user_with(
+        &self,
+        realm: &RealmView,
+        record: &UserRecord,
+        representation: &(dyn Fn(&User) -> Result<Rest, Error> + Sync),
+        by: &Authority,
+        ip: &str,
+    ) -> Result<(), Error> {
+        let given = &representation(&record.user)?;
         if given.contains_key("credentials") {
             // A hash is costly: what would be refused anyway is refused before it.
             judged(&self.store, realm, record, given, by).await?;
@@ -153,6 +167,7 @@ impl Core {
             .write(async |tx| {
                 // Laid over the user as he stands now: what came meanwhile and is not named here stays.
                 let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound("user"))?;
+                let given = &representation(&found.value.user)?;
                 let values = judged(&tx, realm, &found.value, given, by).await?;
                 let mut user = found.value.user;
                 change(&mut user, values, given, actions.as_deref());

@@ -36,8 +36,9 @@ impl Row {
     }
 }
 
-/// The row of an operation; none: it is not told of.
+/// The row of an operation; none: it is not told of. A `PATCH` has the event of the `PUT`.
 pub(super) fn find(method: &str, path: &str) -> Option<&'static Row> {
+    let method = if method == "PATCH" { "PUT" } else { method };
     ROWS.iter().find(|row| row.method == method && row.path == path)
 }
 

@@ -67,15 +67,10 @@ fn found(cx: &Context) -> Result<&AuthenticatorConfig, Error> {
     config.ok_or_else(|| Error::not_found("Could not find authenticator config"))
 }
 
-/// `GET config/{id}`, and below a step. Settings that its kind of step does not describe may be secrets: they are
-/// masked, as in Keycloak.
+/// `GET config/{id}`, and below a step. Keys that no provider describes may be secrets and are masked, as in Keycloak.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let mut config = found(&cx)?.clone();
-    let mut steps = cx.realm.flows.iter().flat_map(|flow| &flow.executions);
-    let step = steps.find(|step| step.config.as_ref() == Some(&config.id));
-    let provider = step.and_then(|step| providers::find(step.authenticator.as_deref()?));
-    let is_open = |name: &str| provider.is_some_and(|provider| provider.is_open(name));
-    for (_, value) in config.config.iter_mut().filter(|(name, _)| !is_open(name)) {
+    for (_, value) in config.config.iter_mut().filter(|(name, _)| !providers::is_open(name)) {
         MASKED.clone_into(value);
     }
     Ok(Reply::Json(json!(config)))
@@ -93,6 +88,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     for (name, value) in config.config.iter_mut().filter(|(_, value)| *value == MASKED) {
         value.clone_from(stored.config.get(name).unwrap_or(&String::new()));
     }
+    config.config.retain(|_, value| !value.is_empty());
     let done = cx.core.change_flows(&cx.realm, |flows| flows.reconfigure(config.clone())).await;
     done.map_err(|error| Sentences::default().say(error))?;
     Ok(Reply::Nothing)

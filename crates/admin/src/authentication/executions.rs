@@ -154,8 +154,9 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
         return Err(Error::plain("Sub-flow doesn't exist"));
     }
     let sentences = Sentences { built_in: illegal, ..Sentences::default() };
+    let place = number(&given, "priority")?;
     let id =
-        change(&cx, sentences, |flows| flows.add_step(&parent.id, step.clone(), None).inspect(made)).await?;
+        change(&cx, sentences, |flows| flows.add_step(&parent.id, step.clone(), place).inspect(made)).await?;
     Ok(cx.created(id.as_str()))
 }
 

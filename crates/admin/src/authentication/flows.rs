@@ -48,12 +48,9 @@ pub(super) fn made(id: &FlowId) {
     keyraft_core::audit::made(id.as_str());
 }
 
-/// The flow of a door that no list shows.
-const HIDDEN: &str = "saml ecp";
-
 /// `GET flows`: those that can be bound.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    let flows = cx.realm.flows.iter().filter(|flow| flow.top_level && flow.alias != HIDDEN);
+    let flows = keyraft_core::flows::top_level(&cx.realm.flows).into_iter();
     Ok(Reply::Json(flows.map(|flow| shapes::flow(&cx.realm, flow)).collect()))
 }
 

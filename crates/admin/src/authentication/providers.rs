@@ -38,9 +38,9 @@ pub(crate) struct Provider {
 }
 
 impl Provider {
-    /// Whether a setting is described, and as no secret.
-    pub(crate) fn is_open(&self, name: &str) -> bool {
-        self.properties.iter().any(|property| property["name"] == name && property["secret"] != true)
+    /// The provider as Keycloak's `ComponentTypeRepresentation`.
+    pub(crate) fn component_type(&self) -> Value {
+        json!({"id": self.id, "helpText": self.description, "properties": self.properties, "metadata": {}})
     }
 }
 
@@ -68,6 +68,23 @@ static BY_ID: LazyLock<HashMap<&'static str, &'static Provider>> = LazyLock::new
 /// The kind of step of that name.
 pub(crate) fn find(id: &str) -> Option<&'static Provider> {
     BY_ID.get(id).copied()
+}
+
+/// Whether a configuration key may be shown: a provider describes it, and none as a secret.
+pub(crate) fn is_open(key: &str) -> bool {
+    let properties = BY_ID.values().flat_map(|provider| &provider.properties);
+    let mut described = properties.filter(|property| property["name"] == key).peekable();
+    described.peek().is_some() && described.all(|property| property["secret"] != true)
+}
+
+/// The authenticators, the client authenticators and the form actions.
+pub(crate) fn by_kind() -> [&'static [Provider]; 3] {
+    [&PROVIDERS.authenticators, &PROVIDERS.client_authenticators, &PROVIDERS.form_actions]
+}
+
+/// The ids of the form authenticators.
+pub(crate) fn form_ids() -> impl Iterator<Item = &'static str> {
+    PROVIDERS.forms.iter().filter_map(|form| form["id"].as_str())
 }
 
 /// The kind of step of that name that fits into a flow.

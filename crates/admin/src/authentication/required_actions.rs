@@ -43,25 +43,22 @@ async fn change(cx: &Context, change: impl Fn(&mut RequiredAction) + Send + Sync
     Ok(Reply::Nothing)
 }
 
-/// The settings of an action in a representation, without those that it does not have.
+/// The entries of a representation's `config` that `keep` accepts by name and value.
 ///
 /// # Errors
 /// 400 for a time that is no number.
-fn config(cx: &Context, given: &Object) -> Result<Option<Attributes>, Error> {
-    let known = settings(cx).unwrap_or_default();
-    let is_known = |name: &str| known.iter().any(|property| property["name"] == name);
-    let Some(members) = given.get("config").and_then(Value::as_object) else { return Ok(None) };
+fn config(given: &Object, keep: impl Fn(&str, &str) -> bool) -> Result<Attributes, Error> {
     let mut config = Attributes::default();
-    for (name, value) in members.iter().filter(|(name, _)| is_known(name)) {
-        let Some(text) = value.as_str().filter(|text| !text.is_empty()) else { continue };
-        if name == MAX_AGE && text.parse::<u32>().is_err() {
+    for (name, value) in given.get("config").and_then(Value::as_object).into_iter().flatten() {
+        let Some(text) = value.as_str().filter(|text| keep(name, text)) else { continue };
+        if name == MAX_AGE && !text.is_empty() && text.parse::<u32>().is_err() {
             let params = vec![];
             let fault = Fault { field: name.clone(), message: "error-invalid-value".to_owned(), params };
             return Err(CoreError::Profile(vec![fault]).into());
         }
         config.insert(name.clone(), text.to_owned());
     }
-    Ok(Some(config))
+    Ok(config)
 }
 
 /// How old a login may be, in seconds, for a person to choose an action himself.
@@ -83,15 +80,13 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let flag = |name: &str| given.get(name).and_then(Value::as_bool).unwrap_or(false);
     let (enabled, default_action) = (flag("enabled"), flag("defaultAction"));
     let priority = given.get("priority").and_then(Value::as_i64).unwrap_or(0);
-    let config = config(&cx, &given)?;
+    let config = config(&given, |_, _| true)?;
     change(&cx, |action| {
         if let Some(name) = json::text(&given, "name") {
             name.clone_into(&mut action.name);
         }
         (action.enabled, action.default_action, action.priority) = (enabled, default_action, priority);
-        if let Some(config) = &config {
-            action.config.clone_from(config);
-        }
+        action.config.clone_from(&config);
     })
     .await
 }
@@ -183,11 +178,13 @@ pub(crate) async fn describe_config(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(json!({"properties": properties.ok_or_else(unknown)?})))
 }
 
-/// `PUT required-actions/{alias}/config`.
+/// `PUT required-actions/{alias}/config`: keeps only the keys that the provider describes, as Keycloak does.
 pub(crate) async fn update_config(cx: Context) -> Result<Reply, Error> {
     configurable(&cx)?;
     let given = cx.object("RequiredActionConfigRepresentation")?;
-    let config = config(&cx, &given)?.unwrap_or_default();
+    let known = settings(&cx).unwrap_or_default();
+    let is_known = |name: &str| known.iter().any(|property| property["name"] == name);
+    let config = config(&given, |name, value| is_known(name) && !value.is_empty())?;
     change(&cx, |action| action.config.clone_from(&config)).await
 }
 

@@ -93,6 +93,9 @@ pub(super) fn info(realm: &RealmView, step: &Step<'_>) -> Result<Value, Error> {
         {
             shown["providerId"] = json!(authenticator);
         }
+        if let Some(config) = execution.config.as_ref().filter(|_| flow.provider_id == "form-flow") {
+            shown["authenticationConfig"] = json!(config);
+        }
         shown["flowId"] = json!(flow.id);
     } else {
         let kind = execution.authenticator.as_deref().unwrap_or_default();

@@ -3,6 +3,16 @@
 static EVENTS: &str = include_str!("kinds.txt");
 static RESOURCES: &str = include_str!("resources.txt");
 
+/// The types of user events.
+pub(crate) fn events() -> impl Iterator<Item = &'static str> {
+    EVENTS.lines()
+}
+
+/// The resource types of admin events.
+pub(crate) fn resources() -> impl Iterator<Item = &'static str> {
+    RESOURCES.lines()
+}
+
 /// Whether an event can be of that kind.
 pub(super) fn is_event(word: &str) -> bool {
     EVENTS.lines().any(|known| known == word)

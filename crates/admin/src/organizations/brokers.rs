@@ -19,7 +19,7 @@ pub(super) fn word(body: &[u8]) -> String {
 /// The organization's provider of the path.
 pub(super) fn own<'a>(cx: &'a Context, sentence: &str) -> Result<&'a Rest, Error> {
     let organization = found(cx)?;
-    let broker = brokers::find(&cx.realm.realm, cx.parameter("alias"));
+    let broker = brokers::find_by_alias_or_id(&cx.realm.realm, cx.parameter("alias"));
     let own = broker.filter(|broker| organizations::of_broker(broker) == Some(organization.id.as_str()));
     own.ok_or_else(|| Error::Message(StatusCode::NOT_FOUND, sentence.to_owned()))
 }
@@ -31,12 +31,13 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(own.map(|broker| Value::from(brokers::shown(broker, false))).collect()))
 }
 
-/// `POST …`: the body is the alias of a provider of the realm, with quotes or without.
+/// `POST …`: the body is the alias or `internalId` of a provider of the realm, with quotes or without.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     cx.takes("application/json")?;
     let organization = found(&cx)?;
-    let alias = word(&cx.body);
-    let broker = brokers::find(&cx.realm.realm, &alias).ok_or_else(|| Error::message(UNKNOWN))?;
+    let broker = brokers::find_by_alias_or_id(&cx.realm.realm, &word(&cx.body));
+    let broker = broker.ok_or_else(|| Error::message(UNKNOWN))?;
+    let alias = brokers::alias(broker).to_owned();
     match organizations::of_broker(broker) {
         None => {}
         Some(id) if id == organization.id.as_str() => {
@@ -59,7 +60,6 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `DELETE …/{alias}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    own(&cx, UNKNOWN)?;
-    cx.core.set_broker_organization(&cx.realm, cx.parameter("alias"), None).await?;
+    cx.core.set_broker_organization(&cx.realm, brokers::alias(own(&cx, UNKNOWN)?), None).await?;
     Ok(Reply::Nothing)
 }

@@ -24,6 +24,7 @@ routes! {
     DELETE "~/clients-initial-access/{id}" ManageClients => initial_access::delete;
     GET "~/clients/{client-uuid}" ViewClients => clients::read;
     PUT "~/clients/{client-uuid}" ManageClients => clients::update;
+    PATCH "~/clients/{client-uuid}" ManageClients => clients::patch;
     DELETE "~/clients/{client-uuid}" ManageClients => clients::delete;
     GET "~/clients/{client-uuid}/certificates/{attr}" ViewClients => client_certificates::read;
     POST "~/clients/{client-uuid}/certificates/{attr}/download" ManageClients => client_keystores::download;

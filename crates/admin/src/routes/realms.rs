@@ -14,6 +14,7 @@ routes! {
     GET "/admin/{realm}/console/whoami" Anyone => console::whoami;
     GET "~" AnyAdmin => realms::read;
     PUT "~" ManageRealm => realms::update;
+    PATCH "~" ManageRealm => realms::patch;
     DELETE "~" ManageRealm => realms::delete;
     GET "~/admin-events" ViewEvents => events::list_admin;
     DELETE "~/admin-events" ManageEvents => events::clear_admin;

@@ -42,7 +42,7 @@ fn where_no_row_fits_the_answer_is_keycloaks() {
     assert!(not_found("GET", "~/nope"));
     assert!(not_found("GET", "~/users/u/nope"));
     assert!(not_found("POST", "~/users/u"));
-    assert!(wrong_method("PATCH", "~/users/u"));
+    assert!(wrong_method("PATCH", "~/users/u/groups"));
     assert!(wrong_method("DELETE", "~/users"));
     assert!(wrong_method("GET", "/admin/nope"));
 }
@@ -114,7 +114,8 @@ fn every_write_was_judged_by_what_it_can_give() {
             None => assert_eq!(judged.insert(line, heading), None, "{line} stands there twice"),
         }
     }
-    let is_write = |route: &&Route| matches!(route.method, "POST" | "PUT") && route.operation.is_some();
+    let is_write =
+        |route: &&Route| matches!(route.method, "POST" | "PUT" | "PATCH") && route.operation.is_some();
     for route in all().filter(is_write).filter(|route| route.module != "unbuilt") {
         let row = format!("{} {}", route.method, route.path);
         match judged.remove(row.as_str()) {

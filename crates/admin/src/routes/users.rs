@@ -20,6 +20,7 @@ routes! {
     GET "~/users/profile/metadata" ViewProfile => profile::metadata;
     GET "~/users/{user-id}" ViewUsers => users::read;
     PUT "~/users/{user-id}" ManageUsers => users::update;
+    PATCH "~/users/{user-id}" ManageUsers => users::patch;
     DELETE "~/users/{user-id}" ManageUsers => users::delete;
     GET "~/users/{user-id}/configured-user-storage-credential-types" ViewUsers => credentials::storage_types;
     GET "~/users/{user-id}/consents" ViewUsers => user_sessions::consents;

@@ -44,6 +44,16 @@ static KINDS: LazyLock<Kinds> = LazyLock::new(|| {
         .expect("the file is part of this program; a test reads it")
 });
 
+/// Every kind of provider.
+pub fn providers() -> &'static [Provider] {
+    &KINDS.providers
+}
+
+/// Every kind of mapper.
+pub fn mapper_types() -> &'static [MapperType] {
+    &KINDS.mappers
+}
+
 /// The kind of provider of that id.
 pub fn provider(id: &str) -> Option<&'static Provider> {
     KINDS.providers.iter().find(|provider| provider.id == id)

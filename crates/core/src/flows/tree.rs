@@ -2,7 +2,7 @@
 
 use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement};
 
-use super::{FlowError, endless};
+use super::{FlowError, endless, order};
 use crate::overlay::fits;
 
 /// Longest alias of a flow, and longest id.
@@ -102,7 +102,7 @@ impl Flows {
         if self.flow(&id).is_ok() {
             return Err(FlowError::Taken);
         }
-        self.flows.push(Flow {
+        let mut flow = Flow {
             id: id.clone(),
             alias: given.alias.to_owned(),
             description: given.description.map(str::to_owned),
@@ -110,7 +110,9 @@ impl Flows {
             top_level: given.top_level,
             built_in: given.built_in,
             ..Flow::default()
-        });
+        };
+        order::mark_newest(&mut flow, &self.flows);
+        self.flows.push(flow);
         Ok(id)
     }
 
@@ -209,11 +211,12 @@ impl Flows {
                 self.configs.push(config);
             }
         }
+        order::mark_newest(&mut copy, &self.flows);
         self.flows.insert(place, copy);
         Ok(id)
     }
 
-    /// Adds a step at the end of a flow; `step` says what it does.
+    /// Adds a step with the priority `place`, or else at the end of the flow.
     ///
     /// # Errors
     /// [`FlowError::NoFlow`], [`FlowError::BuiltIn`]; [`FlowError::Endless`] for one that leads back here.
@@ -231,7 +234,7 @@ impl Flows {
         let step = Execution { id: FlowId::random(), priority: place.unwrap_or(next), ..step };
         let id = step.id.clone();
         flow.executions.push(step);
-        flow.executions.sort_by_key(|step| step.priority);
+        order::sort_executions(flow);
         if endless(&self.flows).is_some() {
             return Err(FlowError::Endless);
         }
@@ -272,9 +275,8 @@ impl Flows {
         let step = self.step(id)?;
         step.requirement = requirement;
         step.priority = priority.unwrap_or(step.priority);
-        for flow in &mut self.flows {
-            flow.executions.sort_by_key(|step| step.priority);
-        }
+        let parent = self.execution(id)?.0.id.clone();
+        order::sort_executions(self.by_id(&parent)?);
         Ok(())
     }
 
@@ -292,19 +294,20 @@ impl Flows {
         Ok(())
     }
 
-    /// Swaps a step with the one before it, or after it.
+    /// Swaps the priority of a step with that of the one before it, or after it.
     ///
     /// # Errors
     /// [`FlowError::NoExecution`], [`FlowError::BuiltIn`].
     pub fn shift(&mut self, id: &FlowId, down: bool) -> Result<(), FlowError> {
         let parent = self.changeable(id)?;
-        let steps = &mut self.by_id(&parent)?.executions;
+        let flow = self.by_id(&parent)?;
+        let steps = &mut flow.executions;
         let at = steps.iter().position(|step| step.id == *id).ok_or(FlowError::NoExecution)?;
         let other = if down { at.checked_add(1) } else { at.checked_sub(1) };
         if let Some(other) = other.filter(|other| *other < steps.len()) {
             let (a, b) = (steps[at].priority, steps[other].priority);
             (steps[at].priority, steps[other].priority) = (b, a);
-            steps.swap(at, other);
+            order::sort_executions(flow);
         }
         Ok(())
     }

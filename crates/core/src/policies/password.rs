@@ -323,7 +323,7 @@ pub const NAMES: [Name; 18] = [
 ];
 
 /// Hash algorithms that new passwords may be given, by Keycloak's names.
-const HASH_ALGORITHMS: [&str; 4] = ["argon2", "pbkdf2-sha512", "pbkdf2-sha256", "pbkdf2"];
+pub const HASH_ALGORITHMS: [&str; 4] = ["argon2", "pbkdf2-sha512", "pbkdf2-sha256", "pbkdf2"];
 
 fn rule(name: Name, config: Option<&str>, patterns: usize) -> Result<Rule, String> {
     let number = |default: i64| match config {

@@ -17,7 +17,7 @@ use crate::{
 const APPS: &str = "otpSupportedApplications";
 
 /// Members that a realm is not laid over with: rows of their own, read apart, or never changed so.
-const APART: [&str; 45] = [
+pub(super) const APART: [&str; 45] = [
     "id",
     "attributes",
     "browserSecurityHeaders",
@@ -99,6 +99,9 @@ pub(super) fn changed(current: &Realm, given: &Rest) -> Result<Realm, Error> {
     }
     if given.contains_key("otpPolicyType") {
         realm.rest.insert(APPS.to_owned(), apps(&realm));
+        realm
+            .attributes
+            .insert("realmReusableOtpCode".to_owned(), realm.otp_policy_code_reusable.to_string());
     }
     for (name, kept) in [("eventsExpiration", json!(0)), ("requiredCredentials", json!([]))] {
         realm.rest.retain(|member, value| member != name || *value != kept);
@@ -222,6 +225,8 @@ fn settle_attributes(realm: &mut Realm, given: &Rest) -> Result<(), Error> {
         }
         *value = match realm.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty()) {
             Some(text) => text.parse().map_err(|_| invalid(name, format!("{name} is not a whole number")))?,
+            // A realm that was created with the field has no such attribute.
+            None if given.get("attributes").is_none_or(Value::is_null) => *value,
             None => 0,
         };
     }
@@ -269,14 +274,19 @@ fn apps(realm: &Realm) -> Value {
     apps.into()
 }
 
-/// An address that two users share can be neither a login nor a user name.
+/// Resolves an update that asks for both shared email addresses and email logins as Keycloak does: sharing wins.
 fn settle_email(realm: &mut Realm, given: &Rest) {
-    if flag(given, "duplicateEmailsAllowed") == Some(true)
-        && flag(given, "loginWithEmailAllowed") != Some(true)
-    {
-        (realm.login_with_email_allowed, realm.registration_email_as_username) = (false, false);
-    } else if realm.login_with_email_allowed || realm.registration_email_as_username {
+    let identifies = realm.login_with_email_allowed || realm.registration_email_as_username;
+    if identifies && flag(given, "duplicateEmailsAllowed") != Some(true) {
         realm.duplicate_emails_allowed = false;
+    }
+    settle_shared_emails(realm);
+}
+
+/// Turns off the use of an email address as login or username if users can share one.
+pub(crate) fn settle_shared_emails(realm: &mut Realm) {
+    if realm.duplicate_emails_allowed {
+        (realm.login_with_email_allowed, realm.registration_email_as_username) = (false, false);
     }
 }
 

@@ -1,0 +1,60 @@
+//! Reads the body of a `PATCH` request: a JSON Merge Patch (RFC 7396), in which `null` removes a field.
+
+use serde_json::Value;
+
+use crate::{
+    context::Context,
+    error::Error,
+    json::{self, Object},
+    nulls,
+};
+
+/// The media type of RFC 7396. `application/json` is accepted too.
+pub(crate) const MEDIA_TYPE: &str = "application/merge-patch+json";
+
+/// The body as a patch of that class. The admin event records it with its `null` fields.
+///
+/// # Errors
+/// 415; 400 with the fault.
+pub(crate) fn read(cx: &Context, class: &str) -> Result<Object, Error> {
+    cx.takes(MEDIA_TYPE).or_else(|_| cx.takes("application/json"))?;
+    let mut patch = json::object(&cx.body, class)?;
+    let sent = json::object(&cx.body, "{*}")?;
+    for (name, value) in &mut patch {
+        if !sent.get(name).is_some_and(|sent| is_faithful(sent, value)) {
+            return Err(Error::message(format!("{name} has a value of the wrong type")));
+        }
+        strip_lists(value);
+    }
+    keyraft_core::audit::given(|| {
+        let mut kept = crate::audit::kept(&Value::Object(patch.clone()), class);
+        for (name, _) in patch.iter().filter(|(_, value)| value.is_null()) {
+            kept[name] = Value::Null;
+        }
+        kept
+    });
+    Ok(patch)
+}
+
+/// Removes `null` fields inside lists. A list is replaced whole, so its elements are ordinary representations.
+fn strip_lists(value: &mut Value) {
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(strip_lists),
+        other => nulls::strip_within(other),
+    }
+}
+
+/// Whether reading a value against its class kept its meaning.
+///
+/// The reader turns some wrong values, such as `""` for a boolean, into `null`, which in a patch would remove the field.
+fn is_faithful(sent: &Value, read: &Value) -> bool {
+    match (sent, read) {
+        (Value::Object(sent), Value::Object(read)) => {
+            read.iter().all(|(name, read)| sent.get(name).is_some_and(|sent| is_faithful(sent, read)))
+        }
+        (_, Value::Object(_)) => false,
+        (_, Value::Array(elements)) => !elements.contains(&Value::Null),
+        (sent, Value::Null) => sent.is_null(),
+        _ => true,
+    }
+}

@@ -1,0 +1,94 @@
+//! Applies a JSON Merge Patch to a realm's settings.
+//!
+//! An update resets some settings that it omits and replaces others as a group, so the patch is completed with their
+//! stored values.
+
+use keyraft_model::{Realm, Rest};
+use serde_json::{Value, json};
+
+use super::{
+    MASKED,
+    settings::{APART, changed},
+};
+use crate::{
+    Core, Error, RealmView,
+    authority::Authority,
+    contents::default_settings,
+    merge_patch::{difference, fields, merge, removed, require_kept, without},
+};
+
+/// The fields that an update derives from the attribute of the same name unless they are given.
+const BACKED_BY_ATTRIBUTES: [&str; 6] = [
+    "oauth2DeviceCodeLifespan",
+    "oauth2DevicePollingInterval",
+    "clientSessionIdleTimeout",
+    "clientSessionMaxLifespan",
+    "clientOfflineSessionIdleTimeout",
+    "clientOfflineSessionMaxLifespan",
+];
+
+/// The prefixes of the fields that an update takes as a group.
+const POLICIES: [&str; 2] = ["otpPolicy", "webAuthnPolicy"];
+
+/// The one map that an update merges.
+const HEADERS: &str = "browserSecurityHeaders";
+
+impl Core {
+    /// Applies a JSON Merge Patch (RFC 7396) to a realm's settings as stored when the transaction runs.
+    ///
+    /// # Errors
+    /// As [`Core::update_realm`].
+    pub async fn patch_realm(&self, view: &RealmView, patch: &Rest, by: &Authority) -> Result<(), Error> {
+        require_kept(patch, "realm")?;
+        let update = as_update(&view.realm, patch)?;
+        self.update_realm_with(view, &update, &|stored| patched(stored, patch), by).await
+    }
+}
+
+fn patched(stored: &Realm, patch: &Rest) -> Result<Realm, Error> {
+    let update = as_update(stored, patch)?;
+    let gone = removed(patch).filter(|name| !update.contains_key(*name) && !APART.contains(name));
+    let mut realm = changed(&without(stored, &gone.collect::<Vec<_>>())?, &update)?;
+    // An update also copies fields that the patch does not name to attributes.
+    let is_wanted = |name: &str| update["attributes"].get(name).is_some() || patch.contains_key(name);
+    realm.attributes.retain(|name, _| !BACKED_BY_ATTRIBUTES.contains(&name.as_str()) || is_wanted(name));
+    Ok(realm)
+}
+
+/// The representation whose update has the effect of the patch, except for removing fields that have no default.
+fn as_update(stored: &Realm, patch: &Rest) -> Result<Rest, Error> {
+    let mut before = fields(stored)?;
+    // Masked, so that a patch cannot redirect the stored secrets to another mail server.
+    for secret in Realm::SMTP_SECRETS {
+        if let Some(value) = before.get_mut("smtpServer").and_then(|server| server.get_mut(secret)) {
+            *value = MASKED.into();
+        }
+    }
+    let mut wanted = before.clone();
+    merge(&mut wanted, patch);
+    for name in removed(patch) {
+        let default = match name {
+            "passwordPolicy" => Some(json!("")),
+            "defaultGroups" => Some(json!([])),
+            _ => default_settings().get(name).cloned(),
+        };
+        wanted.extend(default.map(|default| (name.to_owned(), default)));
+    }
+    if let (Some(Value::Object(old)), Some(Value::Object(new))) =
+        (before.get(HEADERS), wanted.get_mut(HEADERS))
+    {
+        *new = difference(old, new);
+    }
+    let patches = |prefix: &str| patch.keys().any(|name| name.starts_with(prefix));
+    // As in Keycloak, the two device settings cannot be set through their attributes.
+    let patches_attribute = |name: &str| {
+        name.starts_with("client") && patch.get("attributes").is_some_and(|map| map.get(name).is_some())
+    };
+    wanted.retain(|name, _| {
+        patch.contains_key(name)
+            || name == "attributes"
+            || POLICIES.iter().any(|prefix| name.starts_with(prefix) && patches(prefix))
+            || (BACKED_BY_ATTRIBUTES.contains(&name.as_str()) && !patches_attribute(name))
+    });
+    Ok(wanted)
+}

@@ -1,0 +1,45 @@
+//! `GET /admin/serverinfo`, in which tools look up a feature or provider before they use it.
+
+use anyhow::{Context as _, Result};
+use serde_json::json;
+
+use crate::keyraft;
+
+#[tokio::test]
+async fn server_info_lists_the_features_and_providers_that_run() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let info = keyraft.read("/admin/serverinfo").await?;
+    let features = info["features"].as_array().context("no features")?;
+    let disabled = info["profileInfo"]["disabledFeatures"].as_array().context("no disabled features")?;
+
+    for (name, is_enabled) in [("DPOP", true), ("ORGANIZATION", true), ("SCRIPTS", false)] {
+        let feature = features.iter().find(|feature| feature["name"] == name).context(name)?;
+        assert_eq!((&feature["enabled"], disabled.contains(&json!(name))), (&json!(is_enabled), !is_enabled));
+    }
+    for (spi, id) in [
+        ("authenticator", "auth-otp-form"),
+        ("client-authenticator", "client-jwt"),
+        ("client-policy-executor", "pkce-enforcer"),
+        ("form-action", "registration-user-creation"),
+        ("identity_provider", "oidc"),
+        ("keys", "eddsa-generated"),
+        ("oauth2-grant-type", "refresh_token"),
+        ("required-action", "VERIFY_EMAIL"),
+        ("social", "github"),
+        ("userProfile", "declarative-user-profile"),
+        ("validator", "length"),
+    ] {
+        assert!(info["providers"][spi]["providers"][id].is_object(), "{spi}: {id}");
+    }
+    let providers = info["identityProviders"].as_array().context("no identity providers")?;
+    assert!(
+        providers
+            .contains(&json!({"groupName": "User-defined", "name": "OpenID Connect v1.0", "id": "oidc"}))
+    );
+    assert!(providers.contains(&json!({"groupName": "Social", "name": "GitHub", "id": "github"})));
+    if keyraft.is_own() {
+        assert!(disabled.contains(&json!("WEB_AUTHN")));
+        assert!(info["providers"]["authenticator"]["providers"].get("webauthn-authenticator").is_none());
+    }
+    Ok(())
+}
