@@ -74,6 +74,8 @@ pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImag
     let joins = (&default_role, default_groups.as_slice());
     users::add_service_accounts(&mut image.users, &mut image.clients, &names, joins, now);
     image.parts.realm = settings(given)?;
+    crate::brokers::assign_ids(&mut image.parts.realm);
+    crate::realms::settle_shared_emails(&mut image.parts.realm);
     image.parts.realm.default_role = default_role;
     image.parts.realm.default_groups = default_groups;
     check_doors(&image, &names)?;
