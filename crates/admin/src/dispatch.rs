@@ -41,7 +41,7 @@ const MAX_IMPORT: usize = 64 * 1024 * 1024;
 pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     if parts.method == Method::OPTIONS {
-        return bearer::preflight(&parts.headers, "DELETE, POST, GET, PUT");
+        return bearer::preflight(&parts.headers, routes::cors_methods(&parts.headers));
     }
     let Some(origin) = parts.extensions.get::<RequestOrigin>().cloned() else {
         return Error::Core(keyraft_core::Error::Internal("no layers settle the origin".to_owned()))
