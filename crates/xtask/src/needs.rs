@@ -46,6 +46,11 @@ const PYTHON: Need = Need {
         command.args(["-c", "import ensurepip"]).output().is_ok_and(|output| output.status.success())
     },
 };
+const JAVA: Need = Need {
+    what: "java and mvn",
+    packages: &["default-jre-headless", "maven"],
+    is_there: || program("java") && program("mvn"),
+};
 const SHELLCHECK: Need =
     Need { what: "shellcheck", packages: &["shellcheck"], is_there: || program("shellcheck") };
 
@@ -82,6 +87,11 @@ pub(crate) fn apache() -> Result<(), String> {
 /// Python that can make an environment of its own; the packages in it are fetched by the tests.
 pub(crate) fn python() -> Result<(), String> {
     PYTHON.bring()
+}
+
+/// Java and Maven; the tools themselves are fetched by the tests.
+pub(crate) fn java() -> Result<(), String> {
+    JAVA.bring()
 }
 
 /// The linter for shell scripts.

@@ -137,7 +137,7 @@ pub(crate) fn run(named: &[Suite], full: bool) -> Result<()> {
     for &suite in &suites {
         say(&format!("\n== {}", suite.name()));
         let began = Instant::now();
-        let outcome = run_suite(suite)?;
+        let outcome = run_suite(suite, full)?;
         say(&format!("== {} took {} s", suite.name(), began.elapsed().as_secs()));
         outcomes.push(outcome);
     }
@@ -154,7 +154,7 @@ pub(crate) fn run(named: &[Suite], full: bool) -> Result<()> {
     Ok(())
 }
 
-fn run_suite(suite: Suite) -> Result<Outcome> {
+fn run_suite(suite: Suite, full: bool) -> Result<Outcome> {
     let mut outcome = Outcome::of(suite);
     match suite {
         Suite::Unit => unit(&mut outcome)?,
@@ -170,15 +170,11 @@ fn run_suite(suite: Suite) -> Result<Outcome> {
                 }
             }
         }
-        Suite::Clients => {
-            // Those in other languages are left out one by one, each with a line of its own.
-            for found in [needs::node(), needs::chromium(), needs::apache(), needs::python()] {
-                outcome.needs(found);
-            }
-            count(&mut outcome, &mut test(["--test", "clients"]))?;
-        }
+        Suite::Clients => clients(&mut outcome, full)?,
         Suite::E2e => {
-            count(&mut outcome, &mut parallel(["--test", "e2e"], TESTS_PER_CORE))?;
+            let mut command = parallel(["--test", "e2e"], TESTS_PER_CORE);
+            slow_tests(&mut outcome, &mut command, full, "creating a realm with each field null in turn");
+            count(&mut outcome, &mut command)?;
             on_postgres(&mut outcome)?;
         }
         Suite::Cluster => cluster(&mut outcome)?,
@@ -188,6 +184,31 @@ fn run_suite(suite: Suite) -> Result<Outcome> {
         }
     }
     Ok(outcome)
+}
+
+/// Enables the slow parts of a quick suite, or notes that they are left out.
+fn slow_tests(outcome: &mut Outcome, command: &mut Command, full: bool, what: &str) {
+    if full {
+        command.env("KEYRAFT_TEST_FULL", "1");
+    } else {
+        outcome.left_out.push(format!("{what}: slow; `cargo xtask test --full` runs it"));
+    }
+}
+
+/// Third-party libraries and tools. A test whose program is missing skips itself, and so do the slow ones without `full`.
+fn clients(outcome: &mut Outcome, full: bool) -> Result<()> {
+    for found in [needs::node(), needs::chromium(), needs::apache(), needs::python(), needs::go()] {
+        outcome.needs(found);
+    }
+    let mut command = test(["--test", "clients"]);
+    if full {
+        outcome.needs(needs::java());
+    }
+    slow_tests(outcome, &mut command, full, "kcadm.sh");
+    if std::env::var_os("KEYRAFT_CONFIG_CLI").is_none() {
+        outcome.left_out.push("keycloak-config-cli: KEYRAFT_CONFIG_CLI is not set".to_owned());
+    }
+    count(outcome, &mut command)
 }
 
 /// A PostgreSQL for tests: the one that is named, or one of this run's own while the value lives.

@@ -1,0 +1,81 @@
+//! `kcadm.sh`, taken from Keycloak's distribution on Maven Central.
+
+use std::{path::PathBuf, process::Command};
+
+use anyhow::Result;
+use keyraft_harness::{Keyraft, find_program, skip};
+use serde_json::{Value, json};
+
+use super::{PASSWORD, check_claims, run, sign_in, tool_folder};
+use crate::{CALLBACK, KEYRAFT, SECRET};
+
+const VERSION: &str = "26.7.3";
+
+/// Unpacks the distribution's `bin` folder, unless that was done before, and returns the script.
+fn install() -> Result<PathBuf> {
+    let folder = tool_folder("kcadm")?;
+    let stamp = folder.join(format!("installed-{VERSION}"));
+    if !stamp.exists() {
+        let mut unpack = Command::new("mvn");
+        unpack.args(["-q", "-B", "dependency:unpack", "-Dmdep.unpack.includes=*/bin/**"]);
+        unpack.arg(format!("-Dartifact=org.keycloak:keycloak-quarkus-dist:{VERSION}:zip"));
+        unpack.args(["-DoutputDirectory=.", "-Dproject.basedir=."]);
+        run(unpack.current_dir(&folder))?;
+        std::fs::write(stamp, "")?;
+    }
+    Ok(folder.join(format!("keycloak-{VERSION}/bin/kcadm.sh")))
+}
+
+#[tokio::test]
+async fn kcadm_builds_a_realm_in_which_a_user_signs_in() -> Result<()> {
+    if std::env::var_os("KEYRAFT_TEST_FULL").is_none() {
+        skip("slow; `cargo xtask test --full` runs it");
+        return Ok(());
+    }
+    if find_program("mvn").is_none() || find_program("java").is_none() {
+        skip("Java and Maven are not installed");
+        return Ok(());
+    }
+    let script = install()?;
+    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let realm = keyraft.realm_to_be("kcadm");
+    let (name, url) = (realm.name(), keyraft.url());
+    let config = tool_folder("kcadm")?.join("kcadm.config");
+    // The words of a command, and further arguments that may contain spaces.
+    let kcadm = |words: &str, more: &[&str]| {
+        let mut command = Command::new("bash");
+        command.arg(&script).args(words.split(' ')).args(more).arg("--config").arg(&config);
+        run(command.env("KC_OPTS", "-XX:TieredStopAtLevel=1")).map(|output| output.trim().to_owned())
+    };
+
+    kcadm(&format!("config credentials --server {url} --realm master --user admin --password admin"), &[])?;
+    kcadm(&format!("create realms -s realm={name} -s enabled=true"), &[])?;
+    kcadm(&format!("update realms/{name} -s accessTokenLifespan=120"), &[])?;
+    let (secret, redirects) = (format!("secret={SECRET}"), format!("redirectUris={}", json!([CALLBACK])));
+    let shop = kcadm(&format!("create clients -r {name} -i -s clientId=shop -s {redirects} -s"), &[&secret])?;
+    let mapper = json!({
+        "name": "groups", "protocol": "openid-connect", "protocolMapper": "oidc-group-membership-mapper",
+        "config": {"claim.name": "groups", "full.path": "true", "access.token.claim": "true"},
+    });
+    kcadm(&format!("create clients/{shop}/protocol-mappers/models -r {name} -b {mapper}"), &[])?;
+    kcadm(&format!("create roles -r {name} -s name=buyer"), &[])?;
+    kcadm(&format!("create clients/{shop}/roles -r {name} -s name=refund"), &[])?;
+    let staff = kcadm(&format!("create groups -r {name} -i -s name=staff"), &[])?;
+    kcadm(&format!("add-roles -r {name} --gname staff --cclientid shop --rolename refund"), &[])?;
+    let alice = kcadm(&format!("create users -r {name} -i -s username=alice -s enabled=true"), &[])?;
+    kcadm(
+        &format!("update users/{alice} -r {name} -s email=alice@example.com -s firstName=A -s lastName=E"),
+        &[],
+    )?;
+    kcadm(&format!("set-password -r {name} --username alice --new-password"), &[PASSWORD])?;
+    kcadm(&format!("add-roles -r {name} --uusername alice --rolename buyer"), &[])?;
+    kcadm(&format!("update users/{alice}/groups/{staff} -r {name} -n"), &[])?;
+
+    let claims = sign_in(&realm).await?;
+    check_claims(&claims);
+    assert_eq!(claims["exp"].as_i64(), claims["iat"].as_i64().map(|issued| issued + 120));
+    let sessions: Value =
+        serde_json::from_str(&kcadm(&format!("get users/{alice}/sessions -r {name}"), &[])?)?;
+    assert_eq!(sessions[0]["id"], claims["sid"]);
+    Ok(())
+}
