@@ -74,6 +74,11 @@ use axum::{
 };
 use keyraft_oidc::Oidc;
 
+/// The JSON Schema of each request body, by Keycloak's class name.
+pub fn body_schemas() -> serde_json::Map<String, serde_json::Value> {
+    json::schemas()
+}
+
 /// The admin API below `/admin`. `Oidc` says who presents a token.
 ///
 /// `/admin/openapi.json` describes it. The console's pages share the prefix `/admin/{realm}/console`; of those only `whoami` is answered here.
