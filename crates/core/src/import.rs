@@ -40,6 +40,7 @@ mod members;
 mod names;
 mod organizations;
 pub mod partial;
+pub mod preview;
 mod prepare;
 mod progress;
 pub mod repair;

@@ -34,6 +34,11 @@ async fn check_password_policy(given: &Rest) -> Result<(), Error> {
     PasswordPolicy::parse(line).map_err(rejected)?.check_files().await.map_err(rejected)
 }
 
+/// Runs the checks of a settings update without storing it.
+pub(crate) fn check_update(view: &RealmView, given: &Rest) -> Result<(), Error> {
+    check(&changed(&view.realm, given)?, view)
+}
+
 impl Core {
     /// Creates a realm from a representation, whole or in part, and gives its creator every role over it, unless
     /// he has authority over all realms anyway. Returns its name.
