@@ -309,9 +309,13 @@ pub(crate) struct Import {
 /// Options of `apply`.
 #[derive(Debug, Args)]
 pub(crate) struct Apply {
-    /// File with one realm, in the form of an export; what it does not name is left as it is.
+    /// Realm file or export folder. Anything that it does not mention is left unchanged.
     #[arg(long, short)]
     pub(crate) file: PathBuf,
+    /// Do not substitute `${NAME}` placeholders.
+    #[arg(long, env = "KEYRAFT_IMPORT_LITERALLY", value_name = "BOOL", default_value_t = false)]
+    #[arg(action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
+    pub(crate) import_literally: bool,
     /// Say what would change, and change nothing.
     #[arg(long)]
     pub(crate) dry_run: bool,
