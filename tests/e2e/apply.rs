@@ -1,16 +1,18 @@
-//! `keyraft apply`: a running server is brought to what a file says.
+//! `keyraft apply` makes a running server match a file.
 
-use std::process::Command;
+mod files;
+mod interruptions;
+mod property;
+mod realms;
+mod tool;
 
 use anyhow::{Context as _, Result};
-use http::Method;
 use keyraft_harness::{Keyraft, Realm};
 use serde_json::{Value, json};
 
-/// The binary under test.
-const KEYRAFT: &str = env!("CARGO_BIN_EXE_keyraft");
+use self::tool::Tool;
 
-/// Everything that hangs together: roles in roles, a mapper, groups, a flow that is bound, somebody with a password.
+/// A realm with composite roles, a mapper, groups, a bound flow and a user with a password.
 fn file(realm: &Realm<'_>) -> Value {
     let floor = json!({
         "claim.name": "floor", "claim.value": "7", "jsonType.label": "int", "access.token.claim": "true",
@@ -24,10 +26,11 @@ fn file(realm: &Realm<'_>) -> Value {
             ],
             "client": { "shop": [{ "name": "refund" }] },
         },
+        "attributes": { "CreateDefaultClientScopes": "true" },
         "clientScopes": [{ "name": "parcel", "protocol": "openid-connect" }],
         "clients": [{
             "clientId": "shop", "secret": "kept by the shop", "directAccessGrantsEnabled": true,
-            "optionalClientScopes": ["parcel"],
+            "defaultClientScopes": ["roles"], "optionalClientScopes": ["parcel"],
             "protocolMappers": [{
                 "name": "floor", "protocol": "openid-connect", "protocolMapper": "oidc-hardcoded-claim-mapper",
                 "config": floor,
@@ -59,41 +62,27 @@ fn file(realm: &Realm<'_>) -> Value {
     })
 }
 
-/// Applies a file; returns what was said, and whether it went well.
-fn apply(keyraft: &Keyraft, file: &Value, more: &[&str]) -> Result<(String, bool)> {
-    let (_, folder) = keyraft.inside().context("the server is not this test's own")?;
-    let path = folder.join("apply.json");
-    std::fs::write(&path, file.to_string())?;
-    let output = Command::new(KEYRAFT)
-        .arg("apply")
-        .arg("--file")
-        .arg(&path)
-        .args(["--server", keyraft.url(), "--password:env", "APPLY_PASSWORD"])
-        .args(more)
-        .env("APPLY_PASSWORD", "admin")
-        .output()?;
-    let said =
-        format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+/// Applies a file. Returns the output and whether the command succeeded.
+async fn apply(keyraft: &Keyraft, file: &Value, more: &[&str]) -> Result<(String, bool)> {
+    let run = Tool::start(keyraft.url()).await?.apply(file, more).await?;
     for secret in ["kept by the shop", "between us", "long walks", "another secret"] {
-        assert!(!said.contains(secret), "{said}");
+        assert!(!run.output.contains(secret), "{}", run.output);
     }
-    Ok((said, output.status.success()))
+    Ok((run.output, run.succeeded))
 }
 
 #[tokio::test]
 async fn a_file_is_applied_once_and_then_changes_nothing() -> Result<()> {
-    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
+    let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm_to_be("wares");
     let mut wanted = file(&realm);
 
-    let (said, good) = apply(&keyraft, &wanted, &["--dry-run"])?;
+    let (said, good) = apply(&keyraft, &wanted, &["--dry-run"]).await?;
     assert!(good && said.contains("+ client shop") && said.contains("nothing was done"), "{said}");
     assert!(keyraft.read(&realm.path("")).await.is_err(), "a dry run has made the realm");
-    let (said, good) = apply(&keyraft, &wanted, &[])?;
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
     assert!(good && said.contains("+ role clerk: role refund") && said.contains(" 0 deleted."), "{said}");
-    let (said, good) = apply(&keyraft, &wanted, &["--prune"])?;
-    assert!(good && said.contains("- client shop: optional scope address"), "{said}");
-    let (said, good) = apply(&keyraft, &wanted, &["--prune"])?;
+    let (said, good) = apply(&keyraft, &wanted, &["--prune"]).await?;
     assert!(good && said.trim() == "Nothing to change.", "{said}");
 
     let form = [
@@ -114,10 +103,10 @@ async fn a_file_is_applied_once_and_then_changes_nothing() -> Result<()> {
     realm.create("/roles", json!({ "name": "odd" })).await?;
     realm.change(json!({ "displayName": "Something else" })).await?;
     wanted["clients"][0]["secret"] = json!("another secret");
-    let (said, good) = apply(&keyraft, &wanted, &[])?;
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
     assert!(good && said.contains("displayName: \"Something else\" -> \"Wares\""), "{said}");
     assert!(said.contains("secret: (secret) -> (secret)") && !said.contains("odd"), "{said}");
-    let (said, good) = apply(&keyraft, &wanted, &["--prune"])?;
+    let (said, good) = apply(&keyraft, &wanted, &["--prune"]).await?;
     assert!(good && said.starts_with("- role odd\n"), "{said}");
     assert!(keyraft.read(&realm.path("/roles/odd")).await.is_err());
     Ok(())
@@ -125,7 +114,7 @@ async fn a_file_is_applied_once_and_then_changes_nothing() -> Result<()> {
 
 #[tokio::test]
 async fn what_makes_a_login_stricter_is_applied_too() -> Result<()> {
-    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
+    let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm_to_be("strict");
     let mut wanted = file(&realm);
     let flow = "0b5c1dd0-2d0f-4f46-9a51-6ba16f3c14d4";
@@ -149,11 +138,11 @@ async fn what_makes_a_login_stricter_is_applied_too() -> Result<()> {
     wanted["clientPolicies"] =
         json!({ "policies": [{ "name": "all", "enabled": true, "conditions": [], "profiles": ["strict"] }] });
 
-    let (said, good) = apply(&keyraft, &wanted, &["--dry-run"])?;
+    let (said, good) = apply(&keyraft, &wanted, &["--dry-run"]).await?;
     assert!(good && said.contains("browser flow: the realm's -> ours"), "{said}");
-    let (said, good) = apply(&keyraft, &wanted, &[])?;
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
     assert!(good && said.contains("organization acme: member alice"), "{said}");
-    let (said, good) = apply(&keyraft, &wanted, &[])?;
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
     assert!(good && said.trim() == "Nothing to change.", "{said}");
 
     let shop = keyraft.read(&realm.path("/clients?clientId=shop")).await?;
@@ -165,25 +154,18 @@ async fn what_makes_a_login_stricter_is_applied_too() -> Result<()> {
     assert_eq!((&action["name"], &action["defaultAction"]), (&json!("A second factor"), &json!(true)));
 
     wanted["clients"][0]["authenticationFlowBindingOverrides"] = json!({ "browser": "no such flow" });
-    let (said, good) = apply(&keyraft, &wanted, &[])?;
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
     assert!(!good && said.contains("neither in the file nor in the realm"), "{said}");
     Ok(())
 }
 
 #[tokio::test]
-async fn what_is_wrong_is_said_and_nothing_is_done() -> Result<()> {
-    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
-    let realm = keyraft.realm("wrong", json!({})).await?;
+async fn a_file_without_a_realm_or_a_wrong_login_is_refused() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
 
-    let (said, good) = apply(&keyraft, &json!({ "displayName": "nobody" }), &[])?;
+    let (said, good) = apply(&keyraft, &json!({ "displayName": "nobody" }), &[]).await?;
     assert!(!good && said.contains("names no realm"), "{said}");
-    let (said, good) = apply(&keyraft, &file(&realm), &["--username", "nobody"])?;
+    let (said, good) = apply(&keyraft, &json!({ "realm": "wrong" }), &["--username", "nobody"]).await?;
     assert!(!good && said.contains("nobody cannot sign in at the realm master"), "{said}");
-    let users =
-        json!({ "realm": realm.name(), "users": [{ "username": "bob", "realmRoles": ["none such"] }] });
-    let (said, good) = apply(&keyraft, &users, &[])?;
-    assert!(!good && said.contains("there is no role none such"), "{said}");
-    let answer = keyraft.admin(Method::GET, &realm.path("/roles"), None).await?;
-    assert!(answer.json::<Value>().await?.to_string().contains("offline_access"));
     Ok(())
 }

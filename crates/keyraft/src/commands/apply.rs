@@ -1,55 +1,84 @@
-//! `keyraft apply`: brings a realm of a running server to what a file says, over its admin API.
+//! `keyraft apply`: makes the realms of a running server match a file, through the admin API of Keyraft or Keycloak.
 //!
-//! What differs is said line by line; `--dry-run` says it alone. Only what the file names is looked at, and only
-//! `--prune` deletes. It works on any server that speaks Keycloak's admin API. Secrets are never printed; one that the
-//! server does not show is taken to be the right one.
+//! A file is first validated as an import would validate it, and then compared with the server in a pass that writes
+//! nothing. Only if both succeed for every realm does a second pass write. A missing realm is created in one request.
 
+mod actions;
+mod catalog;
+mod clients;
+mod components;
+mod creation;
+mod desired;
 mod diff;
-mod doors;
 mod flows;
-mod kinds;
-mod links;
+mod groups;
+mod localization;
+mod mappers;
 mod organizations;
-mod parts;
-mod people;
+mod pass;
 mod plan;
-mod rules;
+mod policies;
+mod providers;
+mod roles;
+mod schema;
+mod scopes;
 mod server;
-mod things;
+mod settings;
+mod users;
+mod validation;
 
-use anyhow::{Context as _, bail};
-use http::Method;
-use keyraft_core::import::files::without_mark;
-use keyraft_crypto::Secret;
-use serde_json::{Map, Value, json};
+use anyhow::{Context as _, bail, ensure};
+use keyraft_core::{
+    contents::MASTER,
+    image::Representation,
+    import::{
+        files::{self, Placeholders},
+        preview::Preview,
+    },
+};
+use keyraft_crypto::{Secret, password::Hasher};
 
 use self::{
-    kinds::{BINDINGS, OWN, PARTS, UNSEEN},
+    desired::Desired,
+    pass::{Mode, Pass},
     plan::Plan,
     server::{Login, Server},
 };
 use super::bootstrap_admin::read;
 use crate::cli::{Apply, complain, say};
 
-/// Carries out `keyraft apply`.
+/// A realm that has passed validation.
+struct Checked {
+    desired: Desired,
+    preview: Preview,
+    exists: bool,
+    /// The changes that applying it would make.
+    plan: Plan,
+}
+
+/// Runs `keyraft apply`.
 pub(super) fn run(options: &Apply) -> anyhow::Result<()> {
-    #[expect(clippy::disallowed_methods, reason = "the file is read before anything runs")]
-    let text = std::fs::read_to_string(&options.file)
-        .with_context(|| format!("cannot read {}", options.file.display()))?;
-    let file: Value = serde_json::from_slice(without_mark(text.as_bytes()))
-        .with_context(|| format!("{} is not JSON", options.file.display()))?;
-    let Some(realm) = file["realm"].as_str().filter(|name| !name.is_empty()) else {
-        bail!("{} names no realm: it needs a member \"realm\"", options.file.display());
-    };
-    let mut server = Server::new(&options.server, realm, login(options)?)?;
-    let mut plan = Plan::new(options.dry_run, options.prune);
+    let realms = read_realms(options)?;
+    let mut server = Server::new(&options.server, login(options)?)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let done = runtime.block_on(settle(&mut server, &mut plan, &file));
-    say(&plan.sum());
-    for part in UNSEEN.iter().filter(|part| file.get(**part).is_some()) {
-        complain(&format!("{part}: apply does not look at this part of the file; import brings it in"));
-    }
-    done
+    runtime.block_on(Box::pin(apply_all(&mut server, realms, options)))
+}
+
+fn read_realms(options: &Apply) -> anyhow::Result<Vec<Representation>> {
+    let listed = std::env::var("KEYRAFT_IMPORT_VARIABLES").unwrap_or_default();
+    let placeholders = Placeholders::of_environment(listed.split(',').map(str::trim));
+    let mut realms = files::read(&options.file, (!options.import_literally).then_some(&placeholders))?;
+    let is_named = |realm: &Representation| {
+        realm.get("realm").and_then(|name| name.as_str()).is_some_and(|name| !name.is_empty())
+    };
+    ensure!(
+        !realms.is_empty() && realms.iter().all(is_named),
+        "{} names no realm: it needs a field \"realm\"",
+        options.file.display()
+    );
+    // The roles of `master` refer to a client that each other realm brings with it.
+    realms.sort_by_key(|realm| realm["realm"] == MASTER);
+    Ok(realms)
 }
 
 fn login(options: &Apply) -> anyhow::Result<Login> {
@@ -68,59 +97,94 @@ fn login(options: &Apply) -> anyhow::Result<Login> {
     Ok(Login { realm, name, secret, is_client: false })
 }
 
-/// Everything in its order: what is named by others comes before them.
-async fn settle(server: &mut Server, plan: &mut Plan, file: &Value) -> anyhow::Result<()> {
-    let settings = |wants: fn(&str) -> bool| -> Map<String, Value> {
-        let members = file.as_object().into_iter().flatten();
-        members.filter(|(name, _)| wants(name)).map(|(name, value)| (name.clone(), value.clone())).collect()
-    };
-    let is_plain =
-        |name: &str| ![&PARTS[..], &UNSEEN, &OWN, &BINDINGS].iter().any(|names| names.contains(&name));
-    realm((server, plan), settings(is_plain), "realm settings").await?;
-    parts::roles((server, plan), file).await?;
-    parts::scopes((server, plan), file).await?;
-    parts::clients((server, plan), file).await?;
-    parts::composites((server, plan), file).await?;
-    people::groups((server, plan), file).await?;
-    flows::settle((server, plan), file).await?;
-    realm((server, plan), settings(|name| BINDINGS.contains(&name)), "realm settings, flows").await?;
-    doors::settle((server, plan), file).await?;
-    rules::actions((server, plan), file).await?;
-    rules::components((server, plan), file).await?;
-    rules::clients((server, plan), file).await?;
-    parts::providers((server, plan), file).await?;
-    people::users((server, plan), file).await?;
-    organizations::settle((server, plan), file).await
+async fn apply_all(server: &mut Server, realms: Vec<Representation>, options: &Apply) -> anyhow::Result<()> {
+    let hasher = Hasher::start()?;
+    let mut all = Vec::new();
+    for realm in realms {
+        let name = realm["realm"].as_str().unwrap_or_default().to_owned();
+        let checked = check(server, &hasher, realm, options.prune).await;
+        all.push(
+            checked
+                .with_context(|| format!("nothing was changed, because realm {name} cannot be applied"))?,
+        );
+    }
+    let mut done = Plan::printing();
+    let mut result = Ok(());
+    for checked in &all {
+        if all.len() > 1 && !checked.plan.is_empty() {
+            say(&format!("realm {}:", checked.desired.name()));
+        }
+        if options.dry_run {
+            done.include(&checked.plan);
+        } else {
+            result = apply(server, checked, options.prune, &mut done).await;
+        }
+        warn(checked);
+        if result.is_err() {
+            break;
+        }
+    }
+    say(&done.summary(options.dry_run));
+    result
 }
 
-async fn realm(
-    (server, plan): (&mut Server, &mut Plan),
-    wanted: Map<String, Value>,
-    title: &str,
-) -> anyhow::Result<()> {
-    let Some(Value::Object(has)) = server.read("").await? else {
-        if wanted.contains_key("realm") {
-            plan.create(&format!("realm {}", server.realm()));
-            if plan.is_real() {
-                server.write(Method::POST, "/admin/realms", &Value::Object(wanted)).await?;
-            }
-        } else if !wanted.is_empty() {
-            // A dry run: there is no realm yet.
-            plan.change(title, &diff::lines(&wanted, &Map::new()));
-        }
-        return Ok(());
-    };
-    let lines = diff::lines(&wanted, &has);
-    if lines.is_empty() {
+/// Validates a realm and compares it with the server, without writing.
+async fn check(
+    server: &mut Server,
+    hasher: &Hasher,
+    file: Representation,
+    prunes: bool,
+) -> anyhow::Result<Checked> {
+    server.select(file["realm"].as_str().unwrap_or_default());
+    let current = server.read("").await?;
+    let preview = validation::preview(hasher, &file, current.as_ref()).await?;
+    let desired = Desired::of(file)?;
+    let (exists, mut plan) = (current.is_some(), Plan::default());
+    let mode = if exists { Mode::Compare } else { Mode::Describe };
+    Pass::new(server, (&desired, &preview), mode, prunes, &mut plan).run().await?;
+    Ok(Checked { desired, preview, exists, plan })
+}
+
+async fn apply(server: &mut Server, checked: &Checked, prunes: bool, done: &mut Plan) -> anyhow::Result<()> {
+    if checked.plan.is_empty() {
         return Ok(());
     }
-    plan.change(title, &lines);
-    if plan.is_real() {
-        // Members that hold others are replaced whole.
-        let mut body = diff::merged(&has, &wanted);
-        body.retain(|name, _| wanted.contains_key(name));
-        body.insert("realm".to_owned(), json!(server.realm()));
-        server.write(Method::PUT, "", &Value::Object(body)).await?;
+    let realm = (&checked.desired, &checked.preview);
+    server.select(checked.desired.name());
+    if !checked.exists {
+        let has_all_users = creation::create(server, &checked.desired).await?;
+        done.include(&checked.plan);
+        return Pass::new(server, realm, Mode::Complete { has_all_users }, prunes, done).run().await;
+    }
+    Pass::new(server, realm, Mode::Write, prunes, done).run().await?;
+    let mut remaining = Plan::default();
+    Pass::new(server, realm, Mode::Compare, prunes, &mut remaining).run().await?;
+    if !remaining.is_empty() {
+        complain(&format!(
+            "warning: the server did not keep these values:\n{}",
+            remaining.lines().join("\n")
+        ));
     }
     Ok(())
+}
+
+fn warn(checked: &Checked) {
+    for warning in checked.desired.warnings.iter().chain(checked.plan.warnings()) {
+        complain(&format!("warning: {warning}"));
+    }
+    let report = &checked.preview.report;
+    for placeholder in &report.literals {
+        complain(&format!("warning: {placeholder} was not substituted"));
+    }
+    if !checked.plan.is_empty() {
+        for (title, lines) in [
+            ("migrated", &report.migrated),
+            ("not supported by Keyraft", &report.unbuilt),
+            ("without effect on Keyraft", &report.ignored),
+        ] {
+            for line in lines {
+                complain(&format!("{title}: {line}"));
+            }
+        }
+    }
 }

@@ -1,26 +1,51 @@
-//! What a file wants and a server has, member by member.
+//! Compares the fields that a file mentions with those of the server.
 
+use std::collections::BTreeSet;
+
+use keyraft_core::realms::MASKED;
 use serde_json::{Map, Value};
 
-/// What a server says instead of a secret that it keeps.
-const MASK: &str = "**********";
-/// Names that hold no secret though they sound like it.
+/// Fields that hold no secret despite their names.
 const HARMLESS: [&str; 4] =
     ["passwordPolicy", "resetPasswordAllowed", "client.secret.creation.time", "credentialType"];
 
-/// Whether what the server has is what the file wants: members that the file does not name are left alone.
+/// Parts of the names of fields that hold a secret, in lower case.
+const SECRET_WORDS: [&str; 10] = [
+    "secret",
+    "password",
+    "credential",
+    "privatekey",
+    "private.key",
+    "signingkey",
+    "api.key",
+    "keytab",
+    "registrationaccesstoken",
+    "salt",
+];
+
+/// Whether the server's value satisfies the file's. Fields that the file omits and the order of lists do not count, and
+/// a masked secret is assumed to be right.
 pub(super) fn covers(wanted: &Value, has: &Value) -> bool {
     match (wanted, has) {
         (wanted, has) if is_nothing(wanted) && is_nothing(has) => true,
-        (Value::Null, _) => true,
-        (Value::String(text), _) if text == MASK => true,
-        (_, Value::String(text)) if text == MASK => !is_nothing(wanted),
-        (Value::Object(wanted), Value::Object(has)) => {
-            wanted.iter().all(|(name, wanted)| covers(wanted, has.get(name).unwrap_or(&Value::Null)))
+        // Servers omit some fields while they have their zero value.
+        (Value::Null, _) | (Value::Bool(false), Value::Null) => true,
+        (Value::Number(number), Value::Null) => number.as_i64() == Some(0),
+        (_, Value::String(text)) if text == MASKED => !is_nothing(wanted),
+        (Value::Array(_), Value::Array(has)) if has == &[MASKED] => !is_nothing(wanted),
+        (Value::Object(wanted), Value::Object(_) | Value::Null) => {
+            wanted.iter().all(|(name, wanted)| covers(wanted, &has[name]))
         }
-        (Value::Object(wanted), Value::Null) => wanted.values().all(is_nothing),
+        (Value::Array(wanted), Value::Array(has)) if wanted.iter().chain(has).all(Value::is_string) => {
+            set(wanted) == set(has)
+        }
         (Value::Array(wanted), Value::Array(has)) => {
-            wanted.len() == has.len() && wanted.iter().all(|one| has.iter().any(|other| covers(one, other)))
+            let mut unmatched: Vec<&Value> = has.iter().collect();
+            let mut take = |one: &Value| {
+                let found = unmatched.iter().position(|other| covers(one, other));
+                found.map(|index| unmatched.remove(index)).is_some()
+            };
+            wanted.len() == has.len() && wanted.iter().all(&mut take)
         }
         (Value::String(text), other @ (Value::Bool(_) | Value::Number(_)))
         | (other @ (Value::Bool(_) | Value::Number(_)), Value::String(text)) => {
@@ -31,39 +56,44 @@ pub(super) fn covers(wanted: &Value, has: &Value) -> bool {
     }
 }
 
-/// Nothing, in one of the ways in which files say so.
-fn is_nothing(value: &Value) -> bool {
+fn set(strings: &[Value]) -> BTreeSet<&str> {
+    strings.iter().filter_map(Value::as_str).filter(|text| !text.is_empty()).collect()
+}
+
+/// Whether a value is one of the spellings of "not set".
+pub(super) fn is_nothing(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::String(text) => text.is_empty(),
-        Value::Array(all) => all.is_empty(),
+        Value::Array(all) => all.iter().all(|one| one == ""),
         Value::Object(all) => all.values().all(is_nothing),
         Value::Bool(_) | Value::Number(_) => false,
     }
 }
 
-/// One line for each member that would change.
-pub(super) fn lines(wanted: &Map<String, Value>, has: &Map<String, Value>) -> Vec<String> {
+/// One line for each field that would change.
+pub(super) fn lines(wanted: &Value, has: &Value) -> Vec<String> {
     let mut lines = Vec::new();
     walk("", wanted, has, &mut lines);
     lines
 }
 
-fn walk(above: &str, wanted: &Map<String, Value>, has: &Map<String, Value>, lines: &mut Vec<String>) {
-    for (name, wanted) in wanted {
-        let here = has.get(name).unwrap_or(&Value::Null);
+fn walk(above: &str, wanted: &Value, has: &Value, lines: &mut Vec<String>) {
+    for (name, wanted) in wanted.as_object().into_iter().flatten() {
+        let here = &has[name];
         if covers(wanted, here) {
             continue;
         }
         let path = if above.is_empty() { name.clone() } else { format!("{above}.{name}") };
-        match (wanted, here) {
-            (Value::Object(wanted), Value::Object(here)) => walk(&path, wanted, here, lines),
-            _ => lines.push(format!("{path}: {} -> {}", shown(&path, here), shown(&path, wanted))),
+        if wanted.is_object() && here.is_object() {
+            walk(&path, wanted, here, lines);
+        } else {
+            lines.push(format!("{path}: {} -> {}", shown(&path, here), shown(&path, wanted)));
         }
     }
 }
 
-/// A value as it may be printed.
+/// Formats a value with its secrets hidden.
 fn shown(path: &str, value: &Value) -> String {
     match value {
         Value::Null => "nothing".to_owned(),
@@ -79,26 +109,23 @@ fn shown(path: &str, value: &Value) -> String {
     }
 }
 
-/// Whether a member of that name holds a secret.
+/// Whether a field holds a secret.
 fn is_secret(path: &str) -> bool {
     if HARMLESS.iter().any(|name| path.ends_with(name)) {
         return false;
     }
     let path = path.to_ascii_lowercase();
-    ["secret", "password", "credential", "privatekey", "private.key"].iter().any(|word| path.contains(word))
+    SECRET_WORDS.iter().any(|word| path.contains(word))
 }
 
-/// What the server has, with what the file wants laid over it.
-pub(super) fn merged(has: &Map<String, Value>, wanted: &Map<String, Value>) -> Map<String, Value> {
-    let mut all = has.clone();
-    for (name, wanted) in wanted {
-        let value = match (all.get(name), wanted) {
-            (Some(Value::Object(has)), Value::Object(wanted)) => Value::Object(merged(has, wanted)),
-            _ => wanted.clone(),
-        };
+/// The server's object with the file's fields merged into it.
+pub(super) fn merged(has: &Value, wanted: &Value) -> Value {
+    let mut all: Map<String, Value> = has.as_object().cloned().unwrap_or_default();
+    for (name, wanted) in wanted.as_object().into_iter().flatten() {
+        let value = if wanted.is_object() { merged(&has[name], wanted) } else { wanted.clone() };
         all.insert(name.clone(), value);
     }
-    all
+    all.into()
 }
 
 #[cfg(test)]
@@ -108,30 +135,43 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_file_does_not_name_is_left_alone() {
-        let has = json!({ "a": 1, "b": "true", "c": ["x", "y"], "d": { "e": "1" }, "secret": MASK });
+    fn only_mentioned_fields_are_compared() {
+        let has = json!({
+            "a": 1, "b": "true", "c": ["x", "y"], "d": { "e": "1" }, "secret": MASKED, "keys": [MASKED],
+            "rules": [{ "n": 1 }, { "n": 2 }],
+        });
 
         for wanted in [
             json!({ "a": 1 }),
             json!({ "b": true }),
-            json!({ "c": ["y", "x"] }),
+            json!({ "c": ["y", "x", "y", ""] }),
             json!({ "d": { "e": 1 } }),
-            json!({ "a": null, "y": [], "x": {} }),
-            json!({ "secret": "s" }),
+            json!({ "a": null, "y": [], "x": {}, "off": false, "zero": 0, "blank": [""] }),
+            json!({ "secret": "s", "keys": ["k"] }),
+            json!({ "rules": [{ "n": 2 }, { "n": 1 }] }),
         ] {
             assert!(covers(&wanted, &has), "{wanted}");
         }
-        for wanted in [json!({ "a": 2 }), json!({ "c": ["x"] }), json!({ "d": { "f": "1" } })] {
+        for wanted in [
+            json!({ "a": 2 }),
+            json!({ "c": ["x"] }),
+            json!({ "c": ["x", "x"] }),
+            json!({ "d": { "f": "false" } }),
+            json!({ "secret": "" }),
+            json!({ "rules": [{ "n": 1 }, { "n": 1 }] }),
+        ] {
             assert!(!covers(&wanted, &has), "{wanted}");
         }
     }
 
     #[test]
     fn secrets_are_never_shown() {
-        let wanted = json!({ "secret": "s3", "smtpServer": { "password": "s3", "host": "h" }, "c": [{ "clientSecret": "s3" }] });
-        let Value::Object(wanted) = wanted else { panic!("no object") };
+        let wanted = json!({
+            "secret": "s3", "smtpServer": { "password": "s3", "host": "h" }, "c": [{ "clientSecret": "s3" }],
+            "config": { "signingKey": "s3", "api.key": "s3", "keyTab": "s3", "registrationAccessToken": "s3" },
+        });
 
-        let text = lines(&wanted, &Map::new()).join("\n");
+        let text = lines(&wanted, &Value::Null).join("\n");
 
         assert!(!text.contains("s3"), "{text}");
         assert!(text.contains("host: \"h\""), "{text}");

@@ -1,59 +1,87 @@
-//! What would change, or does, said line by line and counted.
+//! Records and counts the changes of a pass.
+
+use std::collections::BTreeSet;
 
 use crate::cli::say;
 
-/// What to do with the differences, and how many there are.
+/// Changes that were made or would be made, and warnings about the parts of a file that cannot be applied.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
-    is_dry: bool,
-    prunes: bool,
+    /// Whether lines are printed at once instead of being kept.
+    prints: bool,
+    lines: Vec<String>,
+    warnings: BTreeSet<String>,
     created: usize,
     changed: usize,
     deleted: usize,
 }
 
 impl Plan {
-    pub(super) fn new(is_dry: bool, prunes: bool) -> Self {
-        Self { is_dry, prunes, ..Self::default() }
+    pub(super) fn printing() -> Self {
+        Self { prints: true, ..Self::default() }
     }
 
-    /// Whether differences are mended, and not only said.
-    pub(super) fn is_real(&self) -> bool {
-        !self.is_dry
-    }
-
-    /// Whether what the file does not have is deleted.
-    pub(super) fn prunes(&self) -> bool {
-        self.prunes
-    }
-
-    pub(super) fn create(&mut self, what: &str) {
-        self.created += 1;
-        say(&format!("+ {what}"));
-    }
-
-    pub(super) fn change(&mut self, what: &str, lines: &[String]) {
-        self.changed += 1;
-        say(&format!("~ {what}"));
-        for line in lines {
-            say(&format!("    {line}"));
+    fn add(&mut self, line: String) {
+        if self.prints {
+            say(&line);
+        } else {
+            self.lines.push(line);
         }
     }
 
-    pub(super) fn delete(&mut self, what: &str) {
-        self.deleted += 1;
-        say(&format!("- {what}"));
+    pub(super) fn create(&mut self, title: &str) {
+        self.created += 1;
+        self.add(format!("+ {title}"));
     }
 
-    /// The last line.
-    pub(super) fn sum(&self) -> String {
-        let Self { created, changed, deleted, is_dry, .. } = self;
-        match (created + changed + deleted, is_dry) {
-            (0, _) => "Nothing to change.".to_owned(),
-            (_, true) => {
-                format!("{created} to create, {changed} to change, {deleted} to delete; nothing was done.")
-            }
-            (_, false) => format!("{created} created, {changed} changed, {deleted} deleted."),
+    pub(super) fn change(&mut self, title: &str, details: &[String]) {
+        self.changed += 1;
+        self.add(format!("~ {title}"));
+        for detail in details {
+            self.add(format!("    {detail}"));
+        }
+    }
+
+    pub(super) fn delete(&mut self, title: &str) {
+        self.deleted += 1;
+        self.add(format!("- {title}"));
+    }
+
+    pub(super) fn warn(&mut self, warning: String) {
+        self.warnings.insert(warning);
+    }
+
+    /// Adds the changes that another plan has kept.
+    pub(super) fn include(&mut self, other: &Self) {
+        self.created += other.created;
+        self.changed += other.changed;
+        self.deleted += other.deleted;
+        for line in &other.lines {
+            self.add(line.clone());
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.created + self.changed + self.deleted == 0
+    }
+
+    pub(super) fn lines(&self) -> &[String] {
+        &self.lines
+    }
+
+    pub(super) fn warnings(&self) -> &BTreeSet<String> {
+        &self.warnings
+    }
+
+    /// The last line of the output.
+    pub(super) fn summary(&self, is_dry: bool) -> String {
+        let Self { created, changed, deleted, .. } = self;
+        if self.is_empty() {
+            "Nothing to change.".to_owned()
+        } else if is_dry {
+            format!("{created} to create, {changed} to change, {deleted} to delete; nothing was done.")
+        } else {
+            format!("{created} created, {changed} changed, {deleted} deleted.")
         }
     }
 }

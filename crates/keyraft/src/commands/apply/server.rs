@@ -1,4 +1,4 @@
-//! The running server that a file is applied to: its admin API, asked as an administrator.
+//! Calls the admin API of a running server as an administrator.
 
 use std::time::{Duration, Instant};
 
@@ -8,27 +8,44 @@ use keyraft_crypto::Secret;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
-/// A token lives a minute at most servers; it is replaced before that.
+/// The age at which a token is replaced. Admin tokens are valid for a minute by default.
 const TOKEN_AGE: Duration = Duration::from_secs(20);
-/// A page of a list.
+/// The time limit of a request. Creating a realm includes hashing its users' passwords.
+const TIMEOUT: Duration = Duration::from_mins(10);
+/// The page size of lists.
 const PAGE: usize = 200;
 const KEPT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
-/// One segment of a path.
+/// Percent-encodes a path segment or query value.
 pub(super) fn segment(text: &str) -> String {
     utf8_percent_encode(text, KEPT).to_string()
 }
 
-/// Who asks.
+/// The administrator's credentials.
 pub(super) struct Login {
     pub(super) realm: String,
     pub(super) name: String,
     pub(super) secret: Secret,
-    /// Whether the name is that of a client, and not of somebody.
+    /// Whether `name` is a client ID instead of a username.
     pub(super) is_client: bool,
 }
 
-/// The server.
+/// An error response.
+#[derive(Debug, thiserror::Error)]
+#[error("{request}: {status}, {reason}")]
+struct Rejected {
+    request: String,
+    status: StatusCode,
+    reason: String,
+}
+
+/// Whether a request failed because the server answered with that status.
+pub(super) fn has_status<T>(result: &anyhow::Result<T>, status: StatusCode) -> bool {
+    let rejected = result.as_ref().err().and_then(|error| error.downcast_ref::<Rejected>());
+    rejected.is_some_and(|rejected| rejected.status == status)
+}
+
+/// A server and the realm that relative paths refer to.
 pub(super) struct Server {
     base: String,
     realm: String,
@@ -38,18 +55,26 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// The server at `base`, for one realm.
+    /// Creates a client for the server at `base`.
     ///
     /// # Errors
     /// There is no HTTP client.
-    pub(super) fn new(base: &str, realm: &str, login: Login) -> anyhow::Result<Self> {
-        #[expect(
-            clippy::disallowed_methods,
-            reason = "the operator named this address himself; nothing is served here"
-        )]
-        let http = reqwest::Client::builder().timeout(Duration::from_mins(1)).build()?;
+    pub(super) fn new(base: &str, login: Login) -> anyhow::Result<Self> {
+        #[expect(clippy::disallowed_methods, reason = "the URL comes from the operator's command line")]
+        let http =
+            reqwest::Client::builder().connect_timeout(Duration::from_mins(1)).timeout(TIMEOUT).build()?;
         let base = base.trim_end_matches('/').to_owned();
-        Ok(Self { base, realm: realm.to_owned(), http, login, token: None })
+        Ok(Self { base, realm: String::new(), http, login, token: None })
+    }
+
+    /// Selects the realm for the following requests.
+    pub(super) fn select(&mut self, realm: &str) {
+        realm.clone_into(&mut self.realm);
+    }
+
+    /// Discards the token, so that the next one has the roles that the administrator has gained.
+    pub(super) fn renew_token(&mut self) {
+        self.token = None;
     }
 
     async fn token(&mut self) -> anyhow::Result<String> {
@@ -86,7 +111,7 @@ impl Server {
         Ok(token.to_owned())
     }
 
-    /// Asks; `path` is below the realm, or from the root when it begins with `/`.
+    /// Sends a request. `path` is relative to the realm unless it begins with `/`.
     async fn ask(
         &mut self,
         method: Method,
@@ -106,7 +131,7 @@ impl Server {
         request.send().await.with_context(|| format!("no answer to {method} {at}"))
     }
 
-    /// What is at a path; `None` when nothing is.
+    /// Reads a resource; `None` for 404.
     ///
     /// # Errors
     /// The server refuses, or does not answer.
@@ -119,7 +144,7 @@ impl Server {
         Ok(Some(answer.json().await.with_context(|| format!("GET {path}: no JSON"))?))
     }
 
-    /// A list, page after page; what is not there has none.
+    /// Reads all pages of a list. A missing list is empty.
     ///
     /// # Errors
     /// As [`Self::read`].
@@ -130,7 +155,7 @@ impl Server {
             let first = all.len();
             let page = self.read(&format!("{path}{mark}first={first}&max={PAGE}")).await?;
             let Some(Value::Array(page)) = page else { return Ok(all) };
-            // A list that knows no pages comes whole each time.
+            // An endpoint without paging returns the whole list each time.
             if page.len() != PAGE || page.first() == all.first() {
                 let is_new = page.first() != all.first();
                 all.extend(page.into_iter().filter(|_| is_new));
@@ -140,7 +165,7 @@ impl Server {
         }
     }
 
-    /// Changes something; returns the id of what was made, if it says so.
+    /// Sends a change. Returns the last segment of `Location`, which is the ID of a created object.
     ///
     /// # Errors
     /// As [`Self::read`].
@@ -152,14 +177,16 @@ impl Server {
         Ok(location.and_then(|location| location.rsplit('/').next()).unwrap_or_default().to_owned())
     }
 
-    /// The name of who asks.
-    pub(super) fn asks(&self) -> &str {
-        &self.login.name
+    /// Reads the selected realm's settings and flows in export format. This is a POST that changes nothing.
+    pub(super) async fn export(&mut self) -> anyhow::Result<Value> {
+        let answer = self.ask(Method::POST, "partial-export", None).await?;
+        Ok(accepted(answer, "POST", "partial-export").await?.json().await?)
     }
 
-    /// The realm's name.
-    pub(super) fn realm(&self) -> &str {
-        &self.realm
+    /// Whether the administrator signs in to the selected realm as that client or user.
+    pub(super) fn signs_in_as(&self, name: &str, is_client: bool) -> bool {
+        let login = &self.login;
+        login.realm == self.realm && login.is_client == is_client && login.name.eq_ignore_ascii_case(name)
     }
 }
 
@@ -170,5 +197,6 @@ async fn accepted(answer: reqwest::Response, method: &str, path: &str) -> anyhow
     }
     let said: Value = answer.json().await.unwrap_or_else(|_| json!({}));
     let why = ["errorMessage", "error_description", "error"].iter().find_map(|name| said[*name].as_str());
-    bail!("{method} {path}: {status}, {}", why.unwrap_or("no reason given"))
+    let reason = why.unwrap_or("no reason given").to_owned();
+    Err(Rejected { request: format!("{method} {path}"), status, reason }.into())
 }

@@ -1,0 +1,219 @@
+//! A flow with its sub-flows and configurations, and the differences between two of them.
+
+use anyhow::{Context as _, ensure};
+use serde_json::{Value, json};
+
+use super::super::{
+    desired::{find, list, text},
+    diff,
+};
+
+/// The deepest nesting of sub-flows.
+const MAX_DEPTH: usize = 32;
+
+/// A flow. IDs are empty where the source has none.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Flow {
+    pub(super) id: String,
+    pub(super) alias: String,
+    pub(super) description: Option<String>,
+    /// `basic-flow`, `client-flow` or `form-flow`.
+    pub(super) provider: String,
+    pub(super) built_in: Option<bool>,
+    pub(super) steps: Vec<Step>,
+}
+
+/// An execution: an authenticator or a sub-flow.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Step {
+    pub(super) id: String,
+    /// Empty for a sub-flow that is not a form.
+    pub(super) authenticator: String,
+    pub(super) requirement: String,
+    pub(super) priority: i64,
+    /// An `AuthenticatorConfigRepresentation`.
+    pub(super) config: Option<Value>,
+    pub(super) flow: Option<Flow>,
+}
+
+impl Flow {
+    /// Reads a flow's own fields, without its steps.
+    pub(super) fn head(flow: &Value) -> Self {
+        Self {
+            id: text(flow, "id").to_owned(),
+            alias: text(flow, "alias").to_owned(),
+            description: flow["description"].as_str().map(str::to_owned),
+            provider: flow["providerId"].as_str().unwrap_or("basic-flow").to_owned(),
+            built_in: flow["builtIn"].as_bool(),
+            steps: Vec::new(),
+        }
+    }
+
+    /// Reads a flow from a realm in export format. `existing` may supply a flow in place of the realm's definition.
+    pub(super) fn parse(
+        realm: &Value,
+        alias: &str,
+        existing: &dyn Fn(&str) -> Option<Self>,
+        depth: usize,
+    ) -> anyhow::Result<Self> {
+        ensure!(depth < MAX_DEPTH, "the flow {alias} contains itself, or is nested too deeply");
+        let below = |alias: &str| Self::parse(realm, alias, existing, depth + 1);
+        if let Some(mut flow) = existing(alias) {
+            for step in &mut flow.steps {
+                step.flow = step.flow.as_ref().map(|flow| below(&flow.alias)).transpose()?;
+            }
+            return Ok(flow);
+        }
+        let definition = find(list(&realm["authenticationFlows"]), "alias", alias)
+            .with_context(|| format!("the flow {alias} is neither in the file nor in the realm"))?;
+        let mut flow = Self::head(definition);
+        for step in list(&definition["authenticationExecutions"]) {
+            let sub_flow =
+                step["flowAlias"].as_str().filter(|alias| !alias.is_empty()).map(below).transpose()?;
+            let authenticator = match &sub_flow {
+                Some(flow) if flow.provider != "form-flow" => "",
+                Some(_) => step["authenticator"].as_str().unwrap_or("registration-page-form"),
+                None => text(step, "authenticator"),
+            };
+            let config = step["authenticatorConfig"].as_str().filter(|_| sub_flow.is_none()).map(|alias| {
+                let defined =
+                    list(&realm["authenticatorConfig"]).iter().rfind(|config| config["alias"] == alias);
+                defined.cloned().unwrap_or_else(|| json!({ "alias": alias }))
+            });
+            flow.steps.push(Step {
+                id: String::new(),
+                authenticator: authenticator.to_owned(),
+                requirement: step["requirement"].as_str().unwrap_or("DISABLED").to_owned(),
+                priority: step["priority"].as_i64().unwrap_or_default(),
+                config,
+                flow: sub_flow,
+            });
+        }
+        flow.steps.sort_by_key(|step| step.priority);
+        Ok(flow)
+    }
+
+    /// This flow and all flows below it, parents first.
+    pub(super) fn flows(&self) -> Vec<&Self> {
+        let below = self.steps.iter().filter_map(|step| step.flow.as_ref()).flat_map(Self::flows);
+        std::iter::once(self).chain(below).collect()
+    }
+
+    /// All steps in the order of the admin API: each is followed by the steps below it.
+    pub(super) fn all_steps(&self) -> Vec<&Step> {
+        let with_children = self.steps.iter().map(|step| (step, step.flow.iter().flat_map(Self::all_steps)));
+        with_children.flat_map(|(step, below)| std::iter::once(step).chain(below)).collect()
+    }
+
+    /// Calls `change` on this flow and on all flows below it.
+    pub(super) fn edit(&mut self, change: &mut dyn FnMut(&mut Self)) {
+        change(self);
+        self.steps.iter_mut().filter_map(|step| step.flow.as_mut()).for_each(|flow| flow.edit(change));
+    }
+
+    /// The body of a request that creates or updates the flow itself.
+    pub(super) fn body(&self, is_top_level: bool) -> Value {
+        json!({
+            "alias": self.alias, "description": self.description.as_deref().unwrap_or_default(),
+            "providerId": self.provider, "topLevel": is_top_level, "builtIn": self.built_in.unwrap_or_default(),
+        })
+    }
+}
+
+impl Step {
+    pub(super) fn name(&self) -> &str {
+        self.flow.as_ref().map_or(&self.authenticator, |flow| &flow.alias)
+    }
+}
+
+/// A change that takes one request.
+pub(super) enum Edit<'a> {
+    /// The description or the built-in flag, which do not affect logins.
+    Label {
+        wanted: &'a Flow,
+        has: &'a Flow,
+    },
+    Requirement {
+        wanted: &'a Step,
+        has: &'a Step,
+    },
+    Config {
+        wanted: &'a Step,
+        has: &'a Step,
+    },
+}
+
+/// The differences between two versions of a flow.
+#[derive(Default)]
+pub(super) struct Differences<'a> {
+    pub(super) lines: Vec<String>,
+    pub(super) edits: Vec<Edit<'a>>,
+    /// Whether steps were added, removed or moved.
+    has_other_steps: bool,
+}
+
+impl<'a> Differences<'a> {
+    pub(super) fn between(wanted: &'a Flow, has: &'a Flow) -> Self {
+        let mut differences = Self::default();
+        differences.add(wanted, has);
+        differences
+    }
+
+    /// Whether the flow can be changed in place, which is so if no login would see a mix of both versions.
+    pub(super) fn is_atomic(&self) -> bool {
+        let steps = self.edits.iter().filter_map(|edit| match edit {
+            Edit::Label { .. } => None,
+            Edit::Requirement { has, .. } | Edit::Config { has, .. } => Some(has),
+        });
+        let steps: Vec<_> = steps.collect();
+        !self.has_other_steps && steps.len() <= 1 && steps.iter().all(|step| !step.id.is_empty())
+    }
+
+    fn add(&mut self, wanted: &'a Flow, has: &'a Flow) {
+        let labels = diff::lines(&wanted.body(false), &has.body(false));
+        if !labels.is_empty() {
+            self.lines.extend(labels.iter().map(|line| format!("{}: {line}", wanted.alias)));
+            self.edits.push(Edit::Label { wanted, has });
+        }
+        let names = |flow: &'a Flow| flow.steps.iter().map(Step::name).collect::<Vec<_>>();
+        if names(wanted) != names(has) {
+            let (before, after) = (names(has).join(", "), names(wanted).join(", "));
+            self.lines.push(format!("{}: [{before}] -> [{after}]", wanted.alias));
+        }
+        self.has_other_steps |= names(wanted) != names(has) || wanted.provider != has.provider;
+        let mut unmatched: Vec<&Step> = has.steps.iter().collect();
+        for step in &wanted.steps {
+            if let Some(index) = unmatched.iter().position(|has| has.name() == step.name()) {
+                self.add_step(step, unmatched.remove(index));
+            }
+        }
+    }
+
+    fn add_step(&mut self, wanted: &'a Step, has: &'a Step) {
+        let name = wanted.name();
+        if wanted.requirement != has.requirement {
+            self.lines.push(format!("{name}: \"{}\" -> \"{}\"", has.requirement, wanted.requirement));
+            self.edits.push(Edit::Requirement { wanted, has });
+        }
+        let config = |step: &Step| {
+            step.config.as_ref().map(|config| json!({ "alias": config["alias"], "config": config["config"] }))
+        };
+        let lines = match (config(wanted), config(has)) {
+            (Some(wanted), has) => diff::lines(&wanted, &has.unwrap_or_default()),
+            (None, Some(_)) => vec!["configuration deleted".to_owned()],
+            (None, None) => Vec::new(),
+        };
+        if !lines.is_empty() {
+            self.lines.extend(lines.iter().map(|line| format!("{name}: {line}")));
+            self.edits.push(Edit::Config { wanted, has });
+        }
+        match (&wanted.flow, &has.flow) {
+            (Some(wanted), Some(has)) => self.add(wanted, has),
+            (None, None) => {}
+            _ => {
+                self.lines.push(format!("{name}: replaced"));
+                self.has_other_steps = true;
+            }
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! One pass over a realm: the order of its stages, and the reads and writes that they share.
+
+use http::Method;
+use keyraft_core::import::preview::Preview;
+use serde_json::Value;
+
+use super::{
+    actions,
+    catalog::Catalog,
+    clients, components,
+    desired::{Desired, Node},
+    diff, flows, groups, localization, organizations,
+    plan::Plan,
+    policies, providers, roles, schema, scopes,
+    server::{Server, segment},
+    settings, users,
+};
+
+/// The ID of an object that a dry pass would have created. Reading below it finds nothing.
+pub(super) const PLANNED: &str = "\0";
+
+/// The purpose of a pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// Lists the contents of a realm that does not exist. It sends no request.
+    Describe,
+    /// Finds the differences and everything that would prevent fixing them.
+    Compare,
+    /// Fixes the differences.
+    Write,
+    /// Fixes the differences in a realm that was just created, whose contents are already listed.
+    Complete { has_all_users: bool },
+}
+
+/// The state of a pass.
+pub(super) struct Pass<'a> {
+    pub(super) server: &'a mut Server,
+    pub(super) realm: Node<'a>,
+    pub(super) preview: &'a Preview,
+    pub(super) mode: Mode,
+    pub(super) prunes: bool,
+    pub(super) plan: &'a mut Plan,
+    pub(super) catalog: Catalog,
+    /// The titles and paths of the objects to delete at the end.
+    deletions: Vec<(String, String)>,
+}
+
+impl<'a> Pass<'a> {
+    pub(super) fn new(
+        server: &'a mut Server,
+        (desired, preview): (&'a Desired, &'a Preview),
+        mode: Mode,
+        prunes: bool,
+        plan: &'a mut Plan,
+    ) -> Self {
+        let (realm, catalog) = (desired.realm(), Catalog::default());
+        Self { server, realm, preview, mode, prunes, plan, catalog, deletions: Vec::new() }
+    }
+
+    /// Runs the stages.
+    ///
+    /// Objects come before their references, and policies before the settings, clients and users that they restrict.
+    /// Deletions come last. A pass that stops early therefore leaves nothing less protected than the file intends.
+    pub(super) async fn run(&mut self) -> anyhow::Result<()> {
+        if self.mode == Mode::Describe {
+            self.plan.create(&format!("realm {}", self.realm.text("realm")));
+        }
+        Box::pin(self.policy_stages()).await?;
+        Box::pin(self.content_stages()).await?;
+        for (title, path) in std::mem::take(&mut self.deletions).into_iter().rev() {
+            self.delete(&title, &path).await?;
+        }
+        roles::prune(self).await?;
+        Box::pin(flows::prune(self)).await?;
+        settings::enable(self).await
+    }
+
+    async fn policy_stages(&mut self) -> anyhow::Result<()> {
+        roles::realm_roles(self).await?;
+        scopes::definitions(self).await?;
+        Box::pin(flows::reconcile(self)).await?;
+        actions::reconcile(self).await?;
+        components::reconcile(self).await?;
+        settings::reconcile(self).await?;
+        localization::reconcile(self).await
+    }
+
+    async fn content_stages(&mut self) -> anyhow::Result<()> {
+        // A realm's first policies apply to its clients as an import's do: not to the file's own changes.
+        let has_policies = policies::are_enforced(self).await?;
+        if has_policies {
+            policies::reconcile(self).await?;
+        }
+        Box::pin(clients::update(self)).await?;
+        if !has_policies {
+            policies::reconcile(self).await?;
+        }
+        Box::pin(clients::create(self, has_policies)).await?;
+        roles::client_roles(self).await?;
+        roles::composites(self).await?;
+        scopes::mappings(self).await?;
+        groups::reconcile(self).await?;
+        providers::reconcile(self).await?;
+        Box::pin(users::reconcile(self)).await?;
+        Box::pin(organizations::reconcile(self)).await
+    }
+
+    pub(super) fn writes(&self) -> bool {
+        matches!(self.mode, Mode::Write | Mode::Complete { .. })
+    }
+
+    fn can_read(&self, path: &str) -> bool {
+        self.mode != Mode::Describe && !path.contains(&segment(PLANNED))
+    }
+
+    /// Reads a resource; `null` if it does not exist.
+    pub(super) async fn read(&mut self, path: &str) -> anyhow::Result<Value> {
+        if !self.can_read(path) {
+            return Ok(Value::Null);
+        }
+        Ok(Box::pin(self.server.read(path)).await?.unwrap_or_default())
+    }
+
+    pub(super) async fn list(&mut self, path: &str) -> anyhow::Result<Vec<Value>> {
+        if self.can_read(path) { Box::pin(self.server.list(path)).await } else { Ok(Vec::new()) }
+    }
+
+    /// Sends a change unless the pass is dry. Returns the ID of a created object.
+    pub(super) async fn write(&mut self, method: Method, path: &str, body: &Value) -> anyhow::Result<String> {
+        if self.writes() {
+            Box::pin(self.server.write(method, path, body)).await
+        } else {
+            Ok(PLANNED.to_owned())
+        }
+    }
+
+    /// Replaces an object. Fields that an import has stored and the admin API refuses are left out of the request.
+    pub(super) async fn put(&mut self, path: &str, class: &str, mut body: Value) -> anyhow::Result<()> {
+        schema::conform(&mut body, class);
+        self.write(Method::PUT, path, &body).await.map(drop)
+    }
+
+    /// Records the creation of an object or a link.
+    pub(super) fn announce(&mut self, title: &str) {
+        if !matches!(self.mode, Mode::Complete { .. }) {
+            self.plan.create(title);
+        }
+    }
+
+    pub(super) async fn create(&mut self, title: &str, path: &str, body: &Value) -> anyhow::Result<String> {
+        self.announce(title);
+        self.write(Method::POST, path, body).await
+    }
+
+    /// Records the differences between an object and the file. Returns the merged object if there are any.
+    pub(super) fn changed(&mut self, title: &str, wanted: &Value, has: &Value) -> Option<Value> {
+        let lines = diff::lines(wanted, has);
+        if lines.is_empty() {
+            return None;
+        }
+        self.plan.change(title, &lines);
+        Some(diff::merged(has, wanted))
+    }
+
+    pub(super) async fn delete(&mut self, title: &str, path: &str) -> anyhow::Result<()> {
+        self.plan.delete(title);
+        self.write(Method::DELETE, path, &Value::Null).await.map(drop)
+    }
+
+    /// Deletes an object after the other stages, in reverse order of the calls.
+    pub(super) fn delete_last(&mut self, title: String, path: String) {
+        self.deletions.push((title, path));
+    }
+
+    /// Fails for a reference to a missing object. A new realm is exempt: it was validated as an import.
+    pub(super) fn missing(&self, title: &str, object: &str) -> anyhow::Result<()> {
+        anyhow::ensure!(self.is_new(), "{title}: {object} is neither in the file nor in the realm");
+        Ok(())
+    }
+
+    /// Whether the realm did not exist before this command.
+    pub(super) fn is_new(&self) -> bool {
+        matches!(self.mode, Mode::Describe | Mode::Complete { .. })
+    }
+
+    /// Records that a part of the file is not applied. A new realm gets every part with its creation.
+    pub(super) fn skip(&mut self, title: &str, reason: &str) {
+        if !self.is_new() {
+            self.plan.warn(format!("{title} is skipped: {reason}"));
+        }
+    }
+
+    /// Whether the pass compares with an existing realm, so that it must find the requests that the server would refuse.
+    pub(super) fn validates(&self) -> bool {
+        self.mode == Mode::Compare
+    }
+}
