@@ -197,7 +197,7 @@ async fn a_folder_with_users_files_and_placeholders_is_applied() -> Result<()> {
 #[tokio::test]
 async fn an_export_applies_to_its_own_realm_without_changes_and_to_a_copy() -> Result<()> {
     let keyraft = crate::keyraft().await?;
-    let contents = json!({ "clients": [{ "clientId": "job", "serviceAccountsEnabled": true }] });
+    let contents = json!({ "clients": [{ "clientId": "job", "serviceAccountsEnabled": true }], "users": [{ "username": "ann" }] });
     let (realm, tool) = (keyraft.realm("original", contents).await?, Tool::start(keyraft.url()).await?);
     let path = realm.path("/partial-export?exportClients=true&exportGroupsAndRoles=true");
     let mut export: Value = keyraft.admin(Method::POST, &path, None).await?.json().await?;

@@ -1,6 +1,6 @@
 //! Identity providers and their mappers.
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use http::StatusCode;
 use keyraft_core::brokers;
 use serde_json::Value;
@@ -97,6 +97,15 @@ async fn mappers(pass: &mut Pass<'_>, alias: &str, provider_path: &str) -> anyho
     let path = format!("{provider_path}/mappers");
     let title = |mapper: &Value| format!("mapper {} of identity provider {alias}", text(mapper, "name"));
     let mut unmatched = pass.list(&path).await?;
+    // Earlier releases imported mappers without giving them an ID.
+    let addressable = |has: &Value| {
+        ensure!(
+            has["id"].is_string(),
+            "{} has no ID; export and import the realm to give it one",
+            title(has)
+        );
+        Ok(path_of(&path, has))
+    };
     for mapper in list(section.full).iter().filter(|mapper| mapper["identityProviderAlias"] == alias) {
         let wanted = without(mapper, &["id"]);
         let identical = unmatched.iter().position(|has| diff::covers(&wanted, has));
@@ -104,7 +113,7 @@ async fn mappers(pass: &mut Pass<'_>, alias: &str, provider_path: &str) -> anyho
             Some(index) => {
                 let has = unmatched.remove(index);
                 if let Some(body) = pass.changed(&title(mapper), &wanted, &has) {
-                    pass.put(&path_of(&path, &has), "IdentityProviderMapperRepresentation", body).await?;
+                    pass.put(&addressable(&has)?, "IdentityProviderMapperRepresentation", body).await?;
                 }
             }
             None => drop(pass.create(&title(mapper), &path, &wanted).await?),
@@ -112,7 +121,7 @@ async fn mappers(pass: &mut Pass<'_>, alias: &str, provider_path: &str) -> anyho
     }
     if pass.prunes {
         for other in &unmatched {
-            pass.delete(&title(other), &path_of(&path, other)).await?;
+            pass.delete(&title(other), &addressable(other)?).await?;
         }
     }
     Ok(())

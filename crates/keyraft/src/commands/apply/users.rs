@@ -53,7 +53,11 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     }
     let kept: HashSet<&str> = existing.iter().map(|(_, has)| text(has, "id")).collect();
     // Pruning and updates come first, because they may free an email address.
-    if pass.prunes {
+    // A partial export lists only service accounts, which says nothing about the other users.
+    let users = list(section.full);
+    let is_partial_export =
+        !users.is_empty() && users.iter().all(|user| user["serviceAccountClientId"].is_string());
+    if pass.prunes && !is_partial_export {
         prune(pass, &kept).await?;
     }
     for (user, has) in &existing {
