@@ -20,6 +20,10 @@ async fn built_in_clients_and_obsolete_actions_apply_to_new_and_existing_realms(
                 { "clientId": "realm-management", "bearerOnly": true, "attributes": { "post.logout.redirect.uris": "+" } },
                 { "clientId": "account-console", "publicClient": true, "description": "Ours" },
             ],
+            "authenticationFlows": [{
+                "alias": "retired", "providerId": "basic-flow", "topLevel": true, "builtIn": true,
+                "authenticationExecutions": [{ "authenticator": "no-cookie-redirect", "requirement": "REQUIRED" }],
+            }],
             "requiredActions": [{
                 "alias": "terms_and_conditions", "providerId": "terms_and_conditions", "name": "Terms", "enabled": true,
                 "defaultAction": true, "priority": 20,

@@ -7,6 +7,8 @@ use super::{realms::generate, tool::Tool};
 use crate::starting::{Folder, Server, binary, ended};
 
 const SEEDS: u64 = 6;
+const MASTER_KEY: (&str, &str) =
+    ("KEYRAFT_MASTER_KEY", "5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed");
 
 /// Fields whose values a server generates.
 const GENERATED: [&str; 7] = [
@@ -24,7 +26,8 @@ const CLIENT_DEFAULTS: [&str; 2] =
     ["backchannel.logout.session.required", "backchannel.logout.revoke.offline.tokens"];
 
 fn command(folder: &Folder, line: &str) -> Result<()> {
-    let (code, output) = ended(binary().args(line.split(' ')).current_dir(folder.path()))?;
+    let (code, output) =
+        ended(binary().args(line.split(' ')).current_dir(folder.path()).env(MASTER_KEY.0, MASTER_KEY.1))?;
     ensure!(code == Some(0), "{line}: {output}");
     Ok(())
 }
@@ -92,7 +95,8 @@ fn differences(path: &str, imported: &Value, applied: &Value, found: &mut Vec<St
 #[tokio::test]
 async fn import_and_apply_export_the_same_realm() -> Result<()> {
     let (imported, applied) = (Folder::new()?, Folder::new()?);
-    let admin = [("KC_BOOTSTRAP_ADMIN_USERNAME", "admin"), ("KC_BOOTSTRAP_ADMIN_PASSWORD", "admin")];
+    let admin =
+        [("KC_BOOTSTRAP_ADMIN_USERNAME", "admin"), ("KC_BOOTSTRAP_ADMIN_PASSWORD", "admin"), MASTER_KEY];
     let server = Server::start(&applied, &admin).await?;
     let tool = Tool::start(&server.base).await?;
     let (mut files, mut before) = (Vec::new(), Vec::new());

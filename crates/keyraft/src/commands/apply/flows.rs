@@ -117,7 +117,16 @@ async fn wanted(pass: &mut Pass<'_>, has: &[Flow]) -> anyhow::Result<Vec<Flow>> 
             });
             inherit(flow, current, realm, prunes);
         });
-        flows.push(flow);
+        // Old exports have built-in flows whose authenticators are gone. Binding a skipped flow is an error.
+        let is_obsolete = pass.mode != Mode::Describe
+            && flow.built_in == Some(true)
+            && current(alias).is_none()
+            && flow.all_steps().iter().any(|step| step.flow.is_none() && !available.contains(step.name()));
+        if is_obsolete {
+            pass.skip(&format!("flow {alias}"), "the server lacks one of its authenticators");
+        } else {
+            flows.push(flow);
+        }
     }
     Ok(flows)
 }

@@ -126,7 +126,8 @@ pub(super) async fn update(pass: &mut Pass<'_>, changes: &Value, has: &Value) ->
     let mut body = diff::merged(&without(has, &NOT_SETTINGS), changes);
     let is_unchanged = |name: &str| diff::covers(&changes[name], &has[name]);
     retain(Some(&mut body), |name| {
-        let is_optional = name == "smtpServer" || CLIENT_TIMEOUTS.contains(&name) && has[name] == 0;
+        let is_optional = matches!(name, "smtpServer" | "scimApiEnabled")
+            || CLIENT_TIMEOUTS.contains(&name) && has[name] == 0;
         !(is_optional && is_unchanged(name))
     });
     if let Some(checked) = diff::merged(has, &body).as_object().filter(|_| pass.validates()) {
