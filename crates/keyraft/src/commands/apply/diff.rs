@@ -6,8 +6,13 @@ use keyraft_core::realms::MASKED;
 use serde_json::{Map, Value};
 
 /// Fields that hold no secret despite their names.
-const HARMLESS: [&str; 4] =
-    ["passwordPolicy", "resetPasswordAllowed", "client.secret.creation.time", "credentialType"];
+const HARMLESS: [&str; 5] = [
+    "passwordPolicy",
+    "resetPasswordAllowed",
+    "resetCredentialsFlow",
+    "client.secret.creation.time",
+    "credentialType",
+];
 
 /// Parts of the names of fields that hold a secret, in lower case.
 const SECRET_WORDS: [&str; 10] = [
@@ -114,7 +119,7 @@ fn is_secret(path: &str) -> bool {
     if HARMLESS.iter().any(|name| path.ends_with(name)) {
         return false;
     }
-    let path = path.to_ascii_lowercase();
+    let path = path.to_ascii_lowercase().replace("passwordless", "");
     SECRET_WORDS.iter().any(|word| path.contains(word))
 }
 
