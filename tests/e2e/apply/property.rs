@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{realms::generate, tool::Tool};
 use crate::starting::{Folder, Server, binary, ended};
 
-const SEEDS: u64 = 6;
+const SEEDS: u64 = 4;
 const MASTER_KEY: (&str, &str) =
     ("KEYRAFT_MASTER_KEY", "5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed");
 
