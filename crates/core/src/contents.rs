@@ -79,6 +79,7 @@ pub fn complete(given: &mut Representation) {
     scopes::complete(given);
     complete_settings(given);
     clients::complete(given, &name);
+    scopes::assign_to_service_accounts(given);
     flows::complete(given, is_master);
     // Keycloak takes an empty list literally, and then does not enforce a temporary password.
     if list(given, "requiredActions").is_empty() {

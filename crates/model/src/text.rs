@@ -1,6 +1,9 @@
-//! How names are folded before they are compared or searched.
+//! Folding of names for comparison and search, and the languages of built-in texts.
 
 use unicode_normalization::UnicodeNormalization;
+
+/// The languages into which pages and emails are translated.
+pub const LOCALES: [&str; 3] = ["en", "de", "ar"];
 
 /// Folds a user name or e-mail address as Keycloak stores it: lower case, nothing else.
 pub fn lower(text: &str) -> String {

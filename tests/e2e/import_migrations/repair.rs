@@ -119,3 +119,19 @@ fn repair_makes_the_changes_of_an_import_once_and_keeps_users_and_ids() -> Resul
     assert!(site.ends(2, "repair --realm shop --from latest", &[])?.contains("not a Keycloak version"));
     Ok(())
 }
+
+#[test]
+fn the_report_names_an_untranslated_locale_and_an_unsupported_key() -> Result<()> {
+    let key = json!({"name": "short", "providerId": "rsa-generated", "config": {"keySize": ["1024"]}});
+
+    let report = Site::new()?.import(&json!({
+        "realm": "shop",
+        "internationalizationEnabled": true,
+        "supportedLocales": ["de-CH", "tlh"],
+        "components": {"org.keycloak.keys.KeyProvider": [key]},
+    }))?;
+
+    assert!(report.contains("not translated into \"tlh\";"), "{report}");
+    assert!(report.contains("key provider \"short\""), "{report}");
+    Ok(())
+}

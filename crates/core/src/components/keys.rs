@@ -154,7 +154,10 @@ pub(super) async fn settle(
 pub(crate) async fn fill(components: &mut [Component], realm: &str, now: UnixMs) -> Result<(), Error> {
     for component in components.iter_mut().filter(|component| component.provider_type == KEY_PROVIDER) {
         let found = KeyMaterial::from_component(|name| component.config(name));
-        if kind(&component.provider_id).is_some() && matches!(found, Ok(None)) {
+        // The import report names these providers, which stay without a key.
+        let is_unsupported = component.config("keySize") == Some("1024")
+            || component.config("eddsaEllipticCurveKey") == Some("Ed448");
+        if kind(&component.provider_id).is_some() && matches!(found, Ok(None)) && !is_unsupported {
             settle(component, None, realm, now).await?;
         }
     }

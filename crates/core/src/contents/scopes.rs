@@ -1,5 +1,6 @@
 //! The built-in client scopes.
 
+use keyraft_model::text::lower;
 use serde_json::{Value, json};
 
 use super::{
@@ -10,6 +11,8 @@ use crate::image::Representation;
 
 /// The client scope that every realm has, and the role that it requires.
 pub(crate) const OFFLINE_ACCESS: &str = "offline_access";
+
+const SERVICE_ACCOUNT: &str = "service_account";
 
 /// The attribute by which a representation with client scopes of its own asks for the built-in ones too.
 const WITH_BUILT_IN_SCOPES: &str = "CreateDefaultClientScopes";
@@ -71,8 +74,31 @@ pub(crate) fn add(given: &mut Representation, name: &str) -> bool {
     true
 }
 
-/// Gives the realm's lists to the clients that name no client scopes, so that later changes can tell the two apart.
-pub(crate) fn spell_out_assignments(given: &mut Representation) {
+/// Assigns the client scope `service_account` to each client whose service account the import will create.
+pub(super) fn assign_to_service_accounts(given: &mut Representation) {
+    let users = given.get("users").and_then(Value::as_array).into_iter().flatten();
+    let accounts: Vec<_> =
+        users.map(|user| (user["serviceAccountClientId"].clone(), user["username"].clone())).collect();
+    let gets_account = |client: &&mut Representation| {
+        let id = edit::text(client, "clientId").unwrap_or_default();
+        let username = format!("service-account-{}", lower(id));
+        (edit::is_true(client.get("serviceAccountsEnabled")) || client.contains_key("authorizationSettings"))
+            && !accounts
+                .iter()
+                .any(|(of, name)| of == id || name.as_str().is_some_and(|name| lower(name) == username))
+    };
+    if edit::has(given, "clientScopes", "name", SERVICE_ACCOUNT)
+        && each(given, "clients").any(|client| gets_account(&client))
+    {
+        spell_out_assignments(given);
+        for client in each(given, "clients").filter(gets_account) {
+            edit::add_name(list(client, LISTS[0].0), SERVICE_ACCOUNT);
+        }
+    }
+}
+
+/// Gives the realm's lists to the clients that name no client scopes, so that the two can change separately.
+fn spell_out_assignments(given: &mut Representation) {
     let scopes = given.get("clientScopes").cloned().unwrap_or_default();
     let of_realm = LISTS.map(|(_, of_realm)| edit::strings(given.get(of_realm)));
     for client in each(given, "clients") {

@@ -1,7 +1,7 @@
 //! From a complete representation to a realm: names become ids, and what does not fit is refused with its path.
 
 use keyraft_model::{Client, Realm, Role, ScopeId, UnixMs};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     clients::{self, RealmScopes},
@@ -72,7 +72,7 @@ pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImag
         default_groups.push(names.group(&group, "$.defaultGroups")?);
     }
     let joins = (&default_role, default_groups.as_slice());
-    users::add_service_accounts(&mut image.users, &mut image.clients, &names, joins, now);
+    users::add_service_accounts(&mut image.users, &image.clients, &names, joins, now);
     image.parts.realm = settings(given)?;
     crate::brokers::assign_ids(&mut image.parts.realm);
     crate::realms::settle_shared_emails(&mut image.parts.realm);

@@ -1,6 +1,6 @@
-//! Components, and keys in the form of exports before Keycloak had components.
+//! Components.
 
-use keyraft_model::{Component, Rest, component::KEY_PROVIDER};
+use keyraft_model::{Component, Rest};
 use serde_json::{Value, json};
 
 use super::shape::{entity, give_id, lists_in, members, take_object, text, wrong};
@@ -11,7 +11,6 @@ const MAX_DEPTH: usize = 8;
 
 /// Takes the components out of a representation; `realm` is the id of the realm, the parent of the topmost.
 pub(super) fn build(given: &mut Representation, realm: &str) -> Result<Vec<Component>, Error> {
-    take_old_keys(given);
     let mut components = Vec::new();
     let top = take_object(given, "components", "$")?;
     read(top, realm, "$.components", 0, &mut components)?;
@@ -39,27 +38,4 @@ fn read(kinds: Rest, parent: &str, path: &str, depth: usize, into: &mut Vec<Comp
         }
     }
     Ok(())
-}
-
-/// `privateKey`, `publicKey` and `certificate` of the realm itself become the component that Keycloak makes of them.
-fn take_old_keys(given: &mut Representation) {
-    let mut take = |name: &str| match given.remove(name) {
-        Some(Value::String(text)) if !text.is_empty() => Some(text),
-        _ => None,
-    };
-    let (private, certificate) = (take("privateKey"), take("certificate"));
-    for dropped in ["publicKey", "codeSecret"] {
-        take(dropped);
-    }
-    let Some(private) = private else { return };
-    let mut config = json!({"priority": ["100"], "privateKey": [private]});
-    if let Some(certificate) = certificate {
-        config["certificate"] = json!([certificate]);
-    }
-    let components = given.entry("components").or_insert_with(|| json!({}));
-    if let Value::Object(components) = components {
-        components
-            .entry(KEY_PROVIDER)
-            .or_insert_with(|| json!([{"name": "rsa", "providerId": "rsa", "config": config}]));
-    }
 }

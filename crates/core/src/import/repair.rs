@@ -44,7 +44,7 @@ pub async fn realm(store: &Db, name: &str, repair: Repair, now: UnixMs) -> Resul
     let mut after = before.clone();
     let mut changes = complete::stored_realm(&mut after, repair.from);
     if !changes.is_empty() {
-        let (mut migrated, _) = build::realm(after.clone(), now)?;
+        let (mut migrated, ..) = build::realm(after.clone(), now)?;
         keys::fill(&mut migrated.parts.components, name, now).await?;
         keep_unchanged(&mut migrated, &stored, &before, &after)?;
         if !repair.dry_run {

@@ -98,13 +98,12 @@ pub(super) fn shared_email(image: &mut UserImage, owner: &str, is_export: bool) 
 /// Makes the service accounts of clients that have none, as Keycloak does after an import.
 pub(super) fn add_service_accounts(
     users: &mut Vec<UserImage>,
-    clients: &mut [ClientImage],
+    clients: &[ClientImage],
     names: &Names,
     (default_role, default_groups): (&RoleId, &[GroupId]),
     now: UnixMs,
 ) {
-    let scope = names.scopes.get("service_account");
-    for entry in clients.iter_mut().filter(|entry| entry.client.service_accounts_enabled) {
+    for entry in clients.iter().filter(|entry| entry.client.service_accounts_enabled) {
         let id = &entry.client.id;
         let username = format!("service-account-{}", lower(&entry.client.client_id));
         let is_there = |image: &UserImage| {
@@ -121,8 +120,6 @@ pub(super) fn add_service_accounts(
             service_account_client: Some(id.clone()),
             ..User::default()
         };
-        let scopes = &mut entry.client.default_client_scopes;
-        scopes.extend(scope.filter(|scope| !scopes.contains(scope)).cloned().into_iter().collect::<Vec<_>>());
         let (mut roles, groups) = (vec![default_role.clone()], default_groups.to_vec());
         // The role by which a client that guards resources registers them.
         let of_client = (Some(entry.client.client_id.clone()), PROTECTION.to_owned());

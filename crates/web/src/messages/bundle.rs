@@ -3,8 +3,7 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-/// The languages that we have texts for.
-pub const LOCALES: [&str; 3] = ["en", "de", "ar"];
+pub use keyraft_model::text::LOCALES;
 
 /// The texts of one language by key.
 #[derive(Debug)]

@@ -67,10 +67,16 @@ pub(super) fn linked_users(
 
 pub(super) fn keys_and_listeners(image: &RealmImage, ignored: &mut Vec<String>) {
     for key in image.parts.components.iter().filter(|component| component.provider_type == KEY_PROVIDER) {
-        if !matches!(KeyMaterial::from_component(|name| key.config(name)), Ok(Some(_))) {
-            let (name, kind) = (key.name.as_deref().unwrap_or_default(), &key.provider_id);
-            ignored.push(format!("key provider {name:?} ({kind}): its key cannot be read; other keys sign"));
-        }
+        let cause = match KeyMaterial::from_component(|name| key.config(name)) {
+            Ok(Some(_)) => continue,
+            Ok(None) => "this kind of key is not supported".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        let (name, kind) = (key.name.as_deref().unwrap_or_default(), &key.provider_id);
+        ignored.push(format!(
+            "key provider {name:?} ({kind}): its key cannot be read ({cause}); other keys sign, so applications that \
+             pin this key must be updated"
+        ));
     }
     for listener in image.parts.realm.events_listeners.iter().filter(|name| *name != LISTENER) {
         ignored.push(format!("eventsListeners: {listener:?} is not built; it hears of no event"));

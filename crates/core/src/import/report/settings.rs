@@ -1,5 +1,6 @@
 //! Reports realm settings and client attributes that are set and do not run. Values are never printed: some are secrets.
 
+use keyraft_model::text::LOCALES;
 use serde_json::Value;
 
 use super::few;
@@ -48,6 +49,16 @@ pub(super) fn realm(
     report("realm setting", realm::FIELDS, field, unbuilt, ignored);
     let attribute = |name: &str| settings.attribute(name).map(str::to_owned);
     report("realm attribute", realm::ATTRIBUTES, attribute, unbuilt, ignored);
+    let is_translated = |tag: &&String| LOCALES.contains(&tag.split('-').next().unwrap_or_default());
+    let untranslated: Vec<_> =
+        settings.supported_locales.iter().flatten().filter(|tag| !is_translated(tag)).cloned().collect();
+    if settings.internationalization_enabled && !untranslated.is_empty() {
+        ignored.push(format!(
+            "realm setting supportedLocales: pages and emails are not translated into {}; only the realm's own \
+             localization texts are",
+            few(&untranslated)
+        ));
+    }
     for name in contradicting {
         ignored
             .push(format!("realm attribute {name}: it contradicts the realm setting, which is used instead"));
