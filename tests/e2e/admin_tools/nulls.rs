@@ -13,7 +13,7 @@ use self::cases::Case;
 use super::{read, write};
 
 /// The fields whose values are random or the current time.
-const VOLATILE: [&str; 9] = [
+const VOLATILE: [&str; 10] = [
     "createdTimestamp",
     "createdDate",
     "timestamp",
@@ -23,6 +23,7 @@ const VOLATILE: [&str; 9] = [
     "node",
     "kid",
     "jwt.credential.certificate",
+    "jwt.credential.private.key",
 ];
 
 /// One of the two realms, with the ids that the server chose in it.
