@@ -56,11 +56,6 @@ pub fn default_settings() -> &'static Representation {
     &SETTINGS
 }
 
-/// The aliases of the required actions that a realm has from the first.
-pub fn required_actions() -> impl Iterator<Item = &'static str> {
-    REQUIRED_ACTIONS.as_array().into_iter().flatten().filter_map(|action| action["alias"].as_str())
-}
-
 /// The representation of the realm `master` on a first start.
 pub fn master() -> Representation {
     master::representation()

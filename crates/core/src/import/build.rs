@@ -1,7 +1,7 @@
 //! From a complete representation to a realm: names become ids, and what does not fit is refused with its path.
 
 use keyraft_model::{Client, Realm, Role, ScopeId, UnixMs};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     clients::{self, RealmScopes},
@@ -101,9 +101,6 @@ fn settings(mut given: Representation) -> Result<Realm, Error> {
             given.insert(member.into(), json!(said));
         }
     }
-    // The admin API finds these mappers by id.
-    let mappers = given.get_mut("identityProviderMappers").and_then(Value::as_array_mut);
-    mappers.into_iter().flatten().filter_map(Value::as_object_mut).for_each(give_id);
     let mut realm: Realm = entity(given, "$")?;
     realm.ssl_required.make_ascii_lowercase();
     if !matches!(realm.ssl_required.as_str(), "all" | "external" | "none") {

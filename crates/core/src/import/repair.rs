@@ -12,7 +12,7 @@ use super::{
     complete::{self, Version},
 };
 use crate::{
-    Error,
+    Error, brokers,
     components::keys,
     contents::{MASTER, clients::ADMIN_CLI, edit, flows},
     export::{self, Options},
@@ -43,10 +43,16 @@ pub async fn realm(store: &Db, name: &str, repair: Repair, now: UnixMs) -> Resul
     let before = export::representation(&stored, Options { users: false, ..Options::BACKUP })?;
     let mut after = before.clone();
     let mut changes = complete::stored_realm(&mut after, repair.from);
+    let mut with_ids = stored.parts.realm.clone();
+    brokers::assign_ids(&mut with_ids);
+    if with_ids != stored.parts.realm {
+        changes.push("gave identity providers and their mappers ids".to_owned());
+    }
     if !changes.is_empty() {
         let (mut migrated, ..) = build::realm(after.clone(), now)?;
         keys::fill(&mut migrated.parts.components, name, now).await?;
         keep_unchanged(&mut migrated, &stored, &before, &after)?;
+        brokers::assign_ids(&mut migrated.parts.realm);
         if !repair.dry_run {
             match store.write(async |tx| write::differences(&tx, &stored, &migrated).await).await {
                 Err(StoreError::Conflict { .. }) => {

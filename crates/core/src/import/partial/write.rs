@@ -86,7 +86,17 @@ pub(super) fn build(
     }
     let mut people = users::build(&mut given, &mut names, now)?;
     let joins = (&view.realm.default_role, view.realm.default_groups.as_slice());
-    users::add_service_accounts(&mut people, &mut clients, &names, joins, now);
+    let given_users = people.len();
+    users::add_service_accounts(&mut people, &clients, &names, joins, now);
+    if let Some(scope) = names.scopes.get("service_account") {
+        for client in clients.iter_mut().map(|entry| &mut entry.client) {
+            let is_own =
+                |account: &UserImage| account.user.service_account_client.as_ref() == Some(&client.id);
+            if people[given_users..].iter().any(is_own) && !client.default_client_scopes.contains(scope) {
+                client.default_client_scopes.push(scope.clone());
+            }
+        }
+    }
     roles.append(&mut names.made);
     let brokers = plan.brokers.iter().map(|planned| brokers::imported(view, &planned.given));
     let broker_mappers = plan.broker_mappers.iter().map(|planned| brokers::imported_mapper(&planned.given));

@@ -99,11 +99,7 @@ async fn mappers(pass: &mut Pass<'_>, alias: &str, provider_path: &str) -> anyho
     let mut unmatched = pass.list(&path).await?;
     // Earlier releases imported mappers without giving them an ID.
     let addressable = |has: &Value| {
-        ensure!(
-            has["id"].is_string(),
-            "{} has no ID; export and import the realm to give it one",
-            title(has)
-        );
+        ensure!(has["id"].is_string(), "{} has no ID; `keyraft repair` gives it one", title(has));
         Ok(path_of(&path, has))
     };
     for mapper in list(section.full).iter().filter(|mapper| mapper["identityProviderAlias"] == alias) {
