@@ -101,9 +101,11 @@ fn repair_makes_the_changes_of_an_import_once_and_keeps_users_and_ids() -> Resul
     ensure!(site.export("shop")? == before, "a dry run changed the realm");
     let repaired = site.run("repair --realm shop --from 17.0.1")?;
 
-    assert!(changes(&imported).len() > 4, "{imported}");
-    assert_eq!(changes(&planned), changes(&imported));
-    assert_eq!(changes(&repaired), changes(&imported));
+    let (widening, expected): (Vec<_>, Vec<_>) =
+        changes(&imported).into_iter().partition(|change| change.contains("unmanaged"));
+    assert!(widening.len() == 1 && expected.len() > 4, "{imported}");
+    assert_eq!(changes(&planned), expected);
+    assert_eq!(changes(&repaired), expected);
     let (after, twin) = (site.export("shop")?, site.export("twin")?);
     assert_eq!(after["users"], before["users"]);
     for list in ["defaultDefaultClientScopes", "requiredActions"] {
@@ -114,7 +116,7 @@ fn repair_makes_the_changes_of_an_import_once_and_keeps_users_and_ids() -> Resul
         assert_eq!(client["secret"], before["clients"][index]["secret"]);
         assert_eq!(client["defaultClientScopes"], twin["clients"][index]["defaultClientScopes"], "{client}");
     }
-    assert!(site.run("repair --realm shop")?.contains("nothing to migrate"));
+    assert!(site.run("repair --realm shop --from 17.0.1")?.contains("nothing to migrate"));
     assert!(site.ends(1, "repair --realm nowhere", &[])?.contains("nowhere"));
     assert!(site.ends(2, "repair --realm shop --from latest", &[])?.contains("not a Keycloak version"));
     Ok(())

@@ -64,7 +64,7 @@ pub fn realm(given: &mut Representation) -> Result<Completion, Error> {
         implied::after_completion(given);
     }
     if let Some(version) = version.filter(|_| is_older) {
-        completion.migrated.extend(migrations::run(given, Some(version)));
+        completion.migrated.extend(migrations::of_file(given, version));
         edit::set(given, "keycloakVersion", crate::export::VERSION);
     }
     Ok(completion)
@@ -75,7 +75,7 @@ pub fn realm(given: &mut Representation) -> Result<Completion, Error> {
 /// Without a version, the migrations run whose effect is missing from the realm.
 pub(super) fn stored_realm(export: &mut Representation, version: Option<Version>) -> Vec<String> {
     let mut migrated = convert_stored(export);
-    migrated.extend(migrations::run(export, version));
+    migrated.extend(migrations::of_stored_realm(export, version));
     migrated
 }
 

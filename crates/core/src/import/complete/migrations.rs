@@ -1,7 +1,5 @@
 //! The changes that Keycloak makes to a realm when it imports the export of an older version.
 
-use keyraft_model::component::KEY_PROVIDER;
-
 use super::Version;
 use crate::{
     contents::{self, edit, roles, scopes},
@@ -24,8 +22,8 @@ struct Migration {
     change: &'static str,
     /// Makes the change, and returns whether anything differs afterwards.
     run: fn(&mut Representation) -> bool,
-    /// Whether a stored realm of unknown origin needs it.
-    is_pending: fn(&Representation) -> bool,
+    /// Whether a stored realm needs it, if its contents can tell.
+    is_pending: Option<fn(&Representation) -> bool>,
 }
 
 impl Migration {
@@ -35,15 +33,15 @@ impl Migration {
         change: &'static str,
         run: fn(&mut Representation) -> bool,
     ) -> Self {
-        Self { version: Version::new(version.0, version.1, version.2), change, run, is_pending: |_| false }
+        Self { version: Version::new(version.0, version.1, version.2), change, run, is_pending: None }
     }
 
-    /// Lets the migration run on a realm of unknown origin that shows this sign.
+    /// Lets the migration run on a stored realm only if it shows this sign.
     const fn when(self, is_pending: fn(&Representation) -> bool) -> Self {
-        Self { is_pending, ..self }
+        Self { is_pending: Some(is_pending), ..self }
     }
 
-    /// Lets the migration run on any realm; it changes only what is missing or obsolete.
+    /// Lets the migration run on any stored realm; it changes only what is missing or obsolete.
     const fn always(self) -> Self {
         self.when(|_| true)
     }
@@ -89,8 +87,9 @@ const MIGRATIONS: &[Migration] = &[
     Migration::new((23, 0, 0), "joined the pieces of the user profile", components::user_profile_pieces)
         .always(),
     Migration::new((23, 0, 0), "removed registration-profile-action", flows::registration_profile).always(),
+    // A stored realm has run without unmanaged attributes, and a repair must not let users write more.
     Migration::new((24, 0, 0), "allowed unmanaged user attributes", components::unmanaged_attributes)
-        .when(is_before_24),
+        .when(|_| false),
     Migration::new((24, 0, 0), "made LDAP providers always use the truststore", components::ldap_truststore)
         .always(),
     Migration::new((24, 0, 0), "added an HS512 key", components::hmac_key).when(is_before_25),
@@ -141,22 +140,27 @@ const MIGRATIONS: &[Migration] = &[
     .always(),
 ];
 
-/// Runs the migrations that are newer than `version`, and returns a line for each that changed the realm.
-///
-/// Without a version it runs those that the realm shows to be pending.
-pub(super) fn run(realm: &mut Representation, version: Option<Version>) -> Vec<String> {
-    // Decided in advance, because a migration may remove the sign by which a later one is recognised.
-    let is_due = |migration: &&Migration| {
-        version.map_or_else(|| (migration.is_pending)(realm), |own| own < migration.version)
-    };
-    let due: Vec<_> = MIGRATIONS.iter().filter(is_due).collect();
-    let effective = due.into_iter().filter(|migration| (migration.run)(realm));
-    effective.map(|migration| format!("{}: {}", migration.version, migration.change)).collect()
+/// Runs the migrations that are newer than a file's version, and returns a line for each that changed the realm.
+pub(super) fn of_file(realm: &mut Representation, version: Version) -> Vec<String> {
+    run(realm, MIGRATIONS.iter().filter(|migration| version < migration.version).collect())
 }
 
-fn is_before_24(realm: &Representation) -> bool {
-    let keys = realm.get("components").and_then(|components| components.get(KEY_PROVIDER));
-    is_before_25(realm) && keys.and_then(|keys| edit::find(keys, "name", "hmac-generated-hs512")).is_none()
+/// Runs the migrations that a stored realm shows to be pending, and returns a line for each that changed it.
+///
+/// A version excludes the older migrations, and includes the newer ones that leave no sign.
+pub(super) fn of_stored_realm(realm: &mut Representation, version: Option<Version>) -> Vec<String> {
+    let is_due = |migration: &&Migration| {
+        version.is_none_or(|version| version < migration.version)
+            && migration.is_pending.map_or(version.is_some(), |is_pending| is_pending(realm))
+    };
+    // Decided in advance, because a migration may remove the sign by which a later one is recognised.
+    let due = MIGRATIONS.iter().filter(is_due).collect();
+    run(realm, due)
+}
+
+fn run(realm: &mut Representation, due: Vec<&Migration>) -> Vec<String> {
+    let effective = due.into_iter().filter(|migration| (migration.run)(realm));
+    effective.map(|migration| format!("{}: {}", migration.version, migration.change)).collect()
 }
 
 fn is_before_25(realm: &Representation) -> bool {
@@ -182,7 +186,7 @@ mod tests {
         let mut demo = Representation::from_iter([("realm".to_owned(), "demo".into())]);
         contents::complete(&mut demo);
         for mut realm in [demo, contents::master()] {
-            assert_eq!(run(&mut realm, None), Vec::<String>::new());
+            assert_eq!(of_stored_realm(&mut realm, None), Vec::<String>::new());
         }
     }
 }

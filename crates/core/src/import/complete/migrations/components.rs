@@ -88,9 +88,7 @@ pub(super) fn unmanaged_attributes(realm: &mut Representation) -> bool {
         own.map_or_else(|| serde_json::to_value(UserProfile::standard()), |text| serde_json::from_str(&text));
     // An unreadable profile stays as it is: it locks the attributes, and the import report names it.
     let Ok(Value::Object(mut profile)) = profile else { return false };
-    if !edit::set(&mut profile, "unmanagedAttributePolicy", "ENABLED") {
-        return false;
-    }
+    profile.entry("unmanagedAttributePolicy").or_insert(json!("ENABLED"));
     let components = object(realm, "components");
     if list(components, USER_PROFILE_PROVIDER).is_empty() {
         list(components, USER_PROFILE_PROVIDER).push(json!({"providerId": "declarative-user-profile"}));
