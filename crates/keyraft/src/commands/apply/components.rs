@@ -66,6 +66,7 @@ async fn family(pass: &mut Pass<'_>, family: &Family<'_>) -> anyhow::Result<()> 
                 }
                 Some(text(&has, "id").to_owned())
             }
+            None if kind == USER_PROFILE_PROVIDER && family.in_file.is_null() && !pass.is_new() => None,
             None => create(pass, family, wanted).await?,
         };
         let Some(id) = id else { continue };

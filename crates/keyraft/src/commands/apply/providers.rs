@@ -115,7 +115,7 @@ async fn mappers(pass: &mut Pass<'_>, alias: &str, provider_path: &str) -> anyho
             None => drop(pass.create(&title(mapper), &path, &wanted).await?),
         }
     }
-    if pass.prunes {
+    if pass.prunes && section.is_mentioned() {
         for other in &unmatched {
             pass.delete(&title(other), &addressable(other)?).await?;
         }
