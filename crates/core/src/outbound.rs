@@ -245,15 +245,16 @@ impl Outbound {
         let reach = self.guard.reach(source);
         let url = check_url(&self.guard, url, reach)?;
         let host = url.host_str().unwrap_or_default();
-        let client = match (self.egress.proxies.of(host), reach) {
-            (Some(proxy), _) => {
-                self.guard.check_for_proxy(host, source).await?;
-                &self.proxied[proxy]
-            }
-            (None, Reach::Public) => &self.public,
-            (None, Reach::Private) => &self.private,
-            (None, Reach::Local) => &self.local,
-        };
+        let client =
+            match (self.egress.proxies.of(host).filter(|_| self.guard.allows_proxy(host, reach)), reach) {
+                (Some(proxy), _) => {
+                    self.guard.check_for_proxy(host, source).await?;
+                    &self.proxied[proxy]
+                }
+                (None, Reach::Public) => &self.public,
+                (None, Reach::Private) => &self.private,
+                (None, Reach::Local) => &self.local,
+            };
         Ok(client.request(method, url))
     }
 }

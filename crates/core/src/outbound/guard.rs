@@ -61,10 +61,17 @@ impl Guard {
         Self { is_development, ..self }
     }
 
-    /// If the proxy itself refuses internal destinations, every source may use it for names that do not resolve here.
+    /// If the proxy itself refuses internal destinations, every source may use it for host names.
     #[must_use]
     pub fn with_filtering_proxy(self, proxy_filters: bool) -> Self {
         Self { proxy_filters, ..self }
+    }
+
+    /// Whether a request may go through a proxy. Otherwise it must connect directly to the checked addresses.
+    ///
+    /// Prevents SSRF by DNS rebinding: the proxy resolves the name again, and could get an internal address.
+    pub(super) fn allows_proxy(&self, host: &str, reach: Reach) -> bool {
+        reach != Reach::Public || self.proxy_filters || !matches!(parse_host(host), Some(Host::Domain(_)))
     }
 
     /// Checks a host that a proxy will connect to.
@@ -84,14 +91,6 @@ impl Guard {
 
     /// Requires every address to be allowed, because the proxy may choose any of them.
     fn check_all(&self, host: &str, addresses: &[SocketAddr], reach: Reach) -> Result<(), OutboundError> {
-        // Prevents SSRF through a name that only the proxy resolves, possibly to an internal address.
-        if addresses.is_empty() && reach == Reach::Public && !self.proxy_filters {
-            tracing::warn!(
-                host,
-                "outbound connection refused: the name does not resolve; see outbound.proxy_filters"
-            );
-            return Err(OutboundError::Refused);
-        }
         addresses.iter().try_for_each(|address| self.filter(host, &[*address], reach).map(drop))
     }
 
@@ -239,13 +238,12 @@ mod tests {
     fn outbound_guard_lets_a_proxy_connect_only_if_every_address_is_allowed() {
         let [public, private, link_local] =
             ["8.8.8.8:0", "10.0.0.1:0", "169.254.0.1:0"].map(|text| text.parse::<SocketAddr>().unwrap());
-        let table: [(&[SocketAddr], Reach, bool, bool); 7] = [
+        let table: [(&[SocketAddr], Reach, bool, bool); 6] = [
             (&[public], Reach::Public, false, true),
             (&[public, private], Reach::Public, true, false),
             (&[public, private], Reach::Private, false, true),
             (&[public, link_local], Reach::Local, true, false),
             (&[], Reach::Private, false, true),
-            (&[], Reach::Public, false, false),
             (&[], Reach::Public, true, true),
         ];
         for (addresses, reach, proxy_filters, is_allowed) in table {
@@ -256,6 +254,17 @@ mod tests {
                 "{addresses:?} {reach:?}"
             );
         }
+    }
+
+    #[test]
+    fn outbound_guard_keeps_host_names_from_requests_away_from_a_proxy_that_does_not_filter() {
+        let guard = Guard::new(|_| false);
+
+        assert!(!guard.allows_proxy("app.test", Reach::Public));
+        assert!(
+            guard.allows_proxy("8.8.8.8", Reach::Public) && guard.allows_proxy("app.test", Reach::Private)
+        );
+        assert!(guard.with_filtering_proxy(true).allows_proxy("app.test", Reach::Public));
     }
 
     #[test]

@@ -52,7 +52,7 @@ section! {
 
         /// The proxy itself refuses internal destinations.
         ///
-        /// With `true`, a URL that no administrator set may have a host name that only the proxy resolves.
+        /// Only then does a URL from a request or from client registration go through the proxy, if it has a host name.
         ///
         /// Default `false`. Env `KEYRAFT_OUTBOUND_PROXY_FILTERS`.
         proxy_filters: bool = "OUTBOUND_PROXY_FILTERS", "false";
