@@ -21,7 +21,8 @@ const LITERALLY: &str = "--import-literally=true turns substitution off";
 const SERVER_VARIABLES: &str = "KEYRAFT KCRAW KEYCLOAK_ADMIN_PASSWORD KEYCLOAK_PASSWORD \
     KC_BOOTSTRAP_ADMIN KC_CACHE KC_CONFIG KC_DB KC_EVENT_METRICS KC_FEATURE KC_FEATURES KC_FIPS KC_HEALTH KC_HOSTNAME \
     KC_HTTP KC_HTTPS KC_LEGACY KC_LOG KC_METRICS KC_OPENAPI KC_PROXY KC_SHUTDOWN KC_SPI KC_TELEMETRY KC_TRACING \
-    KC_TRANSACTION KC_TRUSTSTORE KC_VAULT HTTP_PROXY HTTPS_PROXY ALL_PROXY PGPASSWORD PGSSLKEY";
+    KC_TRANSACTION KC_TRUSTSTORE KC_VAULT HTTP_PROXY HTTPS_PROXY ALL_PROXY PGPASSWORD PGSSLKEY \
+    JAVA_OPTS";
 
 /// Fields that hold a secret wherever they stand.
 const SECRETS: [&str; 6] =
@@ -76,8 +77,18 @@ impl Placeholders {
     }
 
     pub(super) fn of(variables: impl Iterator<Item = (String, String)>, listed: HashSet<String>) -> Self {
+        let variables: Vec<_> = variables.collect();
+        // With `KC_DB_PASSWORD='${POSTGRES_PASSWORD}'`, the second variable is a secret of the server too.
+        let of_server = variables.iter().filter(|(name, _)| is_server_variable(name));
+        let referenced: HashSet<_> = of_server
+            .flat_map(|(_, value)| value.split("${").skip(1))
+            .filter_map(|rest| rest.split([':', '}']).next())
+            .map(|name| name.to_ascii_uppercase().replace(['.', '-'], "_"))
+            .collect();
+        let is_withheld =
+            |name: &str| is_server_variable(name) || referenced.contains(&name.to_ascii_uppercase());
         let (values, withheld): (HashMap<_, _>, HashMap<_, _>) =
-            variables.partition(|(name, _)| listed.contains(name) || !is_server_variable(name));
+            variables.into_iter().partition(|(name, _)| listed.contains(name) || !is_withheld(name));
         Self { values, listed, withheld: withheld.into_keys().collect(), ..Self::default() }
     }
 
@@ -255,6 +266,18 @@ mod tests {
         ] {
             assert!(replace(path, text).is_err_and(|cause| cause.contains(part)), "{text}");
         }
+    }
+
+    #[test]
+    fn java_options_and_variables_that_a_setting_refers_to_are_withheld() {
+        let set =
+            [("KC_DB_PASSWORD", "${PG_PASS}"), ("PG_PASS", "a"), ("JAVA_OPTS_APPEND", "b"), ("HOST", "c")];
+        let variables = set.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let placeholders = Placeholders::of(variables, HashSet::new());
+
+        let replaced = placeholders.replace("${PG_PASS} ${JAVA_OPTS_APPEND} ${HOST}", &[], &String::new);
+
+        assert_eq!(replaced.as_deref(), Ok("${PG_PASS} ${JAVA_OPTS_APPEND} c"));
     }
 
     #[test]
