@@ -24,6 +24,7 @@ use crate::{
     cli::{Export, Users, complain, say},
     config::Target,
     dev,
+    shutdown::Signals,
 };
 
 /// Carries out `keyraft export`.
@@ -38,8 +39,13 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
     let (names, staged) = terminal::with_progress(|progress| {
         super::runtime(&config)?.block_on(async {
             let (store, _) = offline::open(&config).await?;
-            let written =
-                Box::pin(write(&store, &place, realm.as_deref(), users, users_per_file, progress)).await;
+            let mut signals = Signals::listen()?;
+            let writing = Box::pin(write(&store, &place, realm.as_deref(), users, users_per_file, progress));
+            // Dropping the export removes its partial files, which hold secrets.
+            let written = tokio::select! {
+                written = writing => written,
+                signal = signals.next() => Err(anyhow::anyhow!("the export was interrupted by {signal}")),
+            };
             store.close().await;
             written
         })
