@@ -47,7 +47,7 @@ async fn monitoring_moves_to_the_main_port_or_below_its_own_path() -> Result<()>
     assert_eq!(health(&keyraft)?, Some(0));
     drop(keyraft);
 
-    let legacy = ["start-dev", "--legacy-observability-interface=true"];
+    let legacy = ["start-dev", "--legacy-observability-interface=true", "--metrics-enabled=true"];
     let keyraft = Keyraft::start_with(BINARY, &legacy, &settings[1..]).await?;
     for path in ["/health/live", "/metrics"] {
         assert_eq!(status(&keyraft, &format!("{}{path}", keyraft.url())).await?, 200, "{path}");

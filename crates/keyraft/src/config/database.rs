@@ -232,7 +232,7 @@ impl Database {
             text.push(if text.contains('?') { '&' } else { '?' });
             text.push_str(properties);
         }
-        let (mut url, unused) = super::jdbc::postgres_url(&text).map_err(refused)?;
+        let (mut url, unused) = super::jdbc::postgres_url(&text, self.tls_mode.is_some()).map_err(refused)?;
         let set = |done: Result<(), ()>, part: &str| {
             done.map_err(|()| refused(format!("cannot carry the {part} that is set beside it")))
         };
@@ -343,6 +343,10 @@ mod tests {
         for (environment, expected) in [
             (&[("KC_DB", "postgres")][..], "postgres://localhost:5432/keycloak?sslmode=prefer"),
             (&[host, ("KC_DB_URL", "jdbc:postgresql://other/k")], "postgres://other/k?sslmode=verify-full"),
+            (
+                &[("KC_DB_URL", "jdbc:postgresql://db/k?ssl=false"), ("KC_DB_TLS_MODE", "verify-server")],
+                "postgres://db/k?sslmode=verify-full",
+            ),
             (&[host, ("KC_DB_TLS_MODE", "disabled")], "postgres://db:5432/keycloak?sslmode=prefer"),
             (
                 &[("KC_DB_URL", "jdbc:aws-wrapper:postgresql://db/k?ssl=false")],

@@ -14,7 +14,7 @@ const SAME: [&str; 8] =
 ///
 /// # Errors
 /// A sentence that says what cannot be read; it never repeats the address, which may hold a password.
-pub(crate) fn postgres_url(text: &str) -> Result<(Url, Vec<String>), String> {
+pub(crate) fn postgres_url(text: &str, has_tls_mode: bool) -> Result<(Url, Vec<String>), String> {
     let jdbc = text.strip_prefix("jdbc:");
     let address = jdbc.map_or(text, |address| address.trim_start_matches("aws-wrapper:"));
     let rest = address
@@ -34,7 +34,9 @@ pub(crate) fn postgres_url(text: &str) -> Result<(Url, Vec<String>), String> {
     if jdbc.is_none() {
         return Ok((url, Vec::new()));
     }
-    let parameters: Vec<(String, String)> = url.query_pairs().into_owned().collect();
+    let mut parameters: Vec<(String, String)> = url.query_pairs().into_owned().collect();
+    // `ssl=false` must not switch off the verification that `db.tls_mode` asks for.
+    parameters.retain(|(name, value)| !(has_tls_mode && name == "ssl" && value == "false"));
     url.set_query(None);
     let unused = translate(&parameters, &mut url)?;
     Ok((url, unused))
@@ -75,7 +77,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> String {
-        postgres_url(text).expect("well-formed").0.into()
+        postgres_url(text, false).expect("well-formed").0.into()
     }
 
     #[test]
@@ -96,7 +98,7 @@ mod tests {
     #[test]
     fn tuning_of_the_java_driver_is_named_and_left_out() {
         let (url, unused) =
-            postgres_url("jdbc:postgresql://db/k?prepareThreshold=0&socketTimeout=9").expect("ok");
+            postgres_url("jdbc:postgresql://db/k?prepareThreshold=0&socketTimeout=9", false).expect("ok");
 
         assert_eq!(url.as_str(), "postgres://db/k");
         assert_eq!(unused, ["prepareThreshold", "socketTimeout"]);
@@ -110,7 +112,7 @@ mod tests {
             "jdbc:postgresql://hunter2/",
             "hunter2",
         ] {
-            let error = postgres_url(text).expect_err(text);
+            let error = postgres_url(text, false).expect_err(text);
             assert!(!error.contains("hunter2") || text == "hunter2", "{error}");
         }
     }

@@ -49,7 +49,8 @@ section! {
 
         /// Serve `/health` and `/metrics` on the main ports, and open no management port.
         ///
-        /// Block `/metrics` at the proxy: it has no authentication.
+        /// `/metrics` then needs `management.metrics_enabled` to be set explicitly. Block it at the proxy: it has no
+        /// authentication.
         ///
         /// Default `false`. Env `KEYRAFT_LEGACY_OBSERVABILITY_INTERFACE`, Keycloak's
         /// `KC_LEGACY_OBSERVABILITY_INTERFACE`.

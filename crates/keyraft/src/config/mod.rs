@@ -165,6 +165,12 @@ impl Config {
             disabled_features: keycloak::features::disabled(&values.ignored),
             temporary_folder: None,
         };
+        // As in Keycloak, metrics reach the public ports only if they were asked for.
+        if config.management.on_main_ports
+            && matches!(values.origin("management.metrics_enabled"), sources::Origin::Default)
+        {
+            config.management.metrics_enabled = false;
+        }
         let home = config.general.keycloak_home.as_deref();
         let trusted = config.truststore.load(home);
         values.ignored.extend(home.into_iter().flat_map(keycloak::home::ignored).chain(trusted.ignored));

@@ -28,6 +28,8 @@ const UNPREFIXED: [&str; 8] = [
     "PROXY_ADDRESS_FORWARDING",
 ];
 const CONFIG_FILE: &str = "KC_CONFIG_FILE";
+/// Settings that restrict access, and so are never ignored.
+const RESTRICTIONS: [&str; 4] = ["http.host", "management.host", "proxy.trusted_addresses", "hostname.admin"];
 
 /// A source of options. A later one overrides an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -206,6 +208,9 @@ impl<'a> Options<'a> {
             text
         } else if may_be_literal && field.secret {
             values.ambiguous.push(given.label.clone());
+            given.text.clone()
+        } else if RESTRICTIONS.contains(&field.key().as_str()) {
+            // The default would be wider, so the text is left to fail as the setting's value.
             given.text.clone()
         } else {
             return values.ignored.push(Ignored::new(&given.label, "a ${…} in it has no value"));
