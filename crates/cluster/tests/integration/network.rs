@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use keyraft_cluster::{
-    Error, Timing,
+    Cluster, Error, Timing,
     command::{Command, OnceKey, OnceKind, Outcome, Redemption},
     session::Kind,
 };
@@ -95,6 +95,10 @@ async fn a_leader_that_stops_in_order_hands_over_and_nobody_waits() {
     .await;
     let leader = nodes.leader().await;
     sign_in(nodes.node(leader), &alice(), None).await;
+    // The successor needs the vote of the other follower, which may still be joining the new group.
+    let applied = nodes.node(leader).metrics().applied;
+    let has_caught_up = |node: &Cluster| node.is_informed() && node.metrics().applied >= applied;
+    nodes.until("all have the write", |nodes| (1..=3).all(|id| has_caught_up(nodes.node(id)))).await;
 
     let begun = Instant::now();
     nodes.stop(leader).await;
