@@ -25,9 +25,10 @@ pub(super) async fn check_admin_answers(fixture: &Fixture) -> Result<()> {
         let lists = if is_exact { Lists::SameLength } else { Lists::MayGrow };
         let (mut recorded, mut current) = (recorded.clone(), fixture.keyraft.read(path).await?);
         // The order of sessions depends on whether they come from memory or from the database.
-        if path.contains("session") {
+        // The order of flows is not stored: format 1 listed them by alias, unlike Keycloak.
+        if path.contains("session") || path.ends_with("/authentication/flows") {
             for list in [&mut recorded, &mut current].into_iter().filter_map(Value::as_array_mut) {
-                list.sort_by_key(|session| session["id"].to_string());
+                list.sort_by_key(|item| item["id"].to_string());
             }
         }
         differences.extend(difference(&recorded, &current, lists).map(|found| format!("GET {path} {found}")));
