@@ -77,7 +77,7 @@ impl Drop for TemporaryFolder {
 /// For Keycloak's `dev-mem`, replaces the data folder with a new temporary one. Input folders stay where they are.
 ///
 /// # Errors
-/// What the file system refuses.
+/// The folder cannot be created.
 pub(crate) fn use_temporary_folder(config: &mut Config) -> anyhow::Result<()> {
     if config.database.kind != Some(DatabaseKind::Temporary) {
         return Ok(());

@@ -73,7 +73,7 @@ pub(crate) struct Timeouts {
 /// The first byte of a TLS connection: the content type of a handshake record.
 const TLS_HANDSHAKE: u8 = 22;
 
-/// What a listener accepts. By default that is plain HTTP, from the client itself.
+/// The connections that a listener accepts. By default they are plain HTTP, from the client itself.
 #[derive(Clone, Default)]
 pub(crate) struct Protocols {
     /// Present for HTTPS.

@@ -19,7 +19,7 @@ use crate::{
     telemetry::Metrics,
 };
 
-/// What the management port serves: below `relative_path`, and at the root as well.
+/// The routes of the management port: below `relative_path`, and at the root as well.
 pub(crate) fn router(
     endpoints: Endpoints,
     relative_path: &str,

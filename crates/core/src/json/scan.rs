@@ -10,7 +10,7 @@ use super::{
     without_mark,
 };
 
-/// How deeply objects and lists may nest in a request body.
+/// The maximum nesting of objects and arrays in a request body.
 const MAX_DEPTH: usize = 100;
 
 /// The same in a file, which has room for the deepest tree of groups.

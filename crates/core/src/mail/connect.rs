@@ -20,9 +20,9 @@ use crate::outbound::{
     tunnel::{self, Stream},
 };
 
-/// How long connecting directly may take; Keycloak's limit.
+/// The timeout of a direct connection; Keycloak's limit.
 const CONNECT: Duration = Duration::from_secs(10);
-/// How long a proxy may take to open a tunnel.
+/// The time that a proxy has to open a tunnel.
 const TUNNEL: Duration = Duration::from_secs(5);
 
 /// The rules, proxies and CAs for SMTP connections.

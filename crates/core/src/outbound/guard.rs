@@ -21,7 +21,7 @@ use super::{
     tunnel::parse_host,
 };
 
-/// How long the lookup of a proxied host may take. Behind a proxy, DNS often does not answer for public names.
+/// The timeout of the lookup of a proxied host. Behind a proxy, DNS often does not answer for public names.
 const PROXIED_LOOKUP: Duration = Duration::from_secs(2);
 
 /// The addresses that a source may connect to without the operator listing them.

@@ -3,7 +3,7 @@
 /// The maximum number of expressions in one value, those that it refers to included. It also ends cycles.
 const MAX_EXPRESSIONS: usize = 64;
 
-/// What a name stands for.
+/// The value of a name.
 pub(super) enum Found<'a> {
     /// Text that is taken as it is.
     Literal(&'a str),
