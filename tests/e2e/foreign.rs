@@ -39,6 +39,21 @@ const RENEWED: &[(&str, &str)] = &[
     ("$.users[*].username", "user names are lower case"),
     ("$.users[*].enabled", "user names are lower case, and so is the path"),
     ("$.users[*].federatedIdentities*", "user names are lower case, and so is the path"),
+    ("$.requiredActions[\"CONFIGURE_TOTP\"].priority", "since version 26.7 it follows VERIFY_EMAIL"),
+    ("$.requiredActions[\"UPDATE_PASSWORD\"].priority", "since version 26.7 it follows VERIFY_EMAIL"),
+    ("$.attributes.organizationsEnabled", "the attribute repeats a field"),
+    ("$.*.protocolMappers[*].consent*", "consent belongs to client scopes"),
+    ("$.userFederation*", "user federation providers are components"),
+];
+
+/// The additions that Keycloak too makes to the export of an older version.
+const MIGRATED: &[&str] = &[
+    "$.clientScopes[\"AuthnContextClassRef\"].*",
+    "$.clientScopes[\"service_account\"].*",
+    "$.*.protocolMappers[*].config.userinfo.token.claim",
+    "$.clients[*].attributes.post.logout.redirect.uris",
+    "$.authenticationFlows[*Organization\"].id",
+    "$.roles.*-organizations\"]*",
 ];
 
 /// A file of the folder that is one realm.
@@ -126,7 +141,9 @@ fn changed(given: &Export, exported: &Value, fresh: &Value) -> Vec<String> {
         let is_renewed = RENEWED.iter().any(|(pattern, _)| fits(path, pattern));
         // What a file leaves open is what every realm of this release has.
         let is_added = left == NOTHING
-            && (!given.is_written_by_a_server() || fresh.get(path).is_some_and(|leaf| leaf == right));
+            && (!given.is_written_by_a_server()
+                || MIGRATED.iter().any(|pattern| fits(path, pattern))
+                || fresh.get(path).is_some_and(|leaf| leaf == right));
         is_renewed || is_added || bare(left) == bare(right)
     })
 }
