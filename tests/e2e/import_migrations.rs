@@ -82,15 +82,19 @@ async fn migrations_restore_the_claims_that_were_built_into_the_version() -> Res
 }
 
 #[tokio::test]
-async fn a_file_without_a_version_is_not_migrated() -> Result<()> {
+async fn a_file_without_a_version_only_loses_the_obsolete_registration_action() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut file = old_export("");
     file.as_object_mut().context("an object")?.remove("keycloakVersion");
+    let obsolete = json!([{"authenticator": "registration-profile-action", "requirement": "REQUIRED"}]);
+    file["authenticationFlows"] =
+        json!([{"alias": "form", "providerId": "form-flow", "authenticationExecutions": obsolete}]);
 
     let realm = keyraft.realm("unversioned", file).await?;
 
     assert_eq!(sorted(&read(&realm, "/client-scopes").await?, "name"), ["offline_access", "profile"]);
     assert_eq!(client(&realm, "admin-cli").await?["fullScopeAllowed"], false);
+    assert_eq!(read(&realm, "/authentication/flows/form/executions").await?, json!([]));
     Ok(())
 }
 

@@ -63,6 +63,10 @@ pub fn realm(given: &mut Representation) -> Result<Completion, Error> {
     if is_older {
         implied::after_completion(given);
     }
+    // Keycloak keeps the action in a file without a version, and then fails every registration.
+    if version.is_none() && migrations::registration_profile(given) {
+        completion.migrated.push("removed registration-profile-action".to_owned());
+    }
     if let Some(version) = version.filter(|_| is_older) {
         completion.migrated.extend(migrations::of_file(given, version));
         edit::set(given, "keycloakVersion", crate::export::VERSION);

@@ -13,6 +13,7 @@ mod flows;
 mod settings;
 
 pub(crate) use clients::is_old_admin_client;
+pub(super) use flows::registration_profile;
 
 /// One change to a realm.
 struct Migration {

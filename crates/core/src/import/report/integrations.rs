@@ -70,6 +70,9 @@ pub(super) fn keys_and_listeners(image: &RealmImage, ignored: &mut Vec<String>) 
         let cause = match KeyMaterial::from_component(|name| key.config(name)) {
             Ok(Some(_)) => continue,
             Ok(None) => "this kind of key is not supported".to_owned(),
+            Err(_) if key.config("privateKey").is_some() => {
+                "expected an RSA key of at least 2048 bits".to_owned()
+            }
             Err(error) => error.to_string(),
         };
         let (name, kind) = (key.name.as_deref().unwrap_or_default(), &key.provider_id);

@@ -90,7 +90,7 @@ fn is_used(realm: &Representation, flows: &[Value]) -> bool {
 }
 
 /// Removes the form action whose checks the user profile has taken over.
-pub(super) fn registration_profile(realm: &mut Representation) -> bool {
+pub(crate) fn registration_profile(realm: &mut Representation) -> bool {
     let mut changed = false;
     for flow in each(realm, ALL).filter(|flow| edit::text(flow, "providerId") == Some("form-flow")) {
         let is_obsolete = |execution: &mut Value| execution["authenticator"] == "registration-profile-action";
