@@ -168,19 +168,30 @@ async fn what_may_be_taken_once_is_taken_once_by_all_nodes_together() {
     let nodes = Nodes::start(3).await;
     nodes.leader().await;
 
-    let tasks: Vec<_> = (0..24_u64)
-        .map(|number| {
-            let cluster = nodes.node(number % 3 + 1).clone();
-            let key =
-                OnceKey { kind: OnceKind::OtpStep, realm: common::lab(), owner: "alice".into(), id: [3; 32] };
-            let command = Command::TakeOnce { key, lifespan: DurationMs(60_000) };
-            tokio::spawn(async move { persist(&cluster, command).await })
-        })
-        .collect();
-    let mut taken = 0;
-    for task in tasks {
-        taken += usize::from(matches!(task.await.unwrap(), Outcome::Taken(true)));
-    }
+    // If the winner's answer is lost, its retry finds the key taken. Such a round has no winner and is repeated.
+    for round in 0..5 {
+        let tasks: Vec<_> = (0..24_u64)
+            .map(|number| {
+                let cluster = nodes.node(number % 3 + 1).clone();
+                let key = OnceKey {
+                    kind: OnceKind::OtpStep,
+                    realm: common::lab(),
+                    owner: "alice".into(),
+                    id: [round; 32],
+                };
+                let command = Command::TakeOnce { key, lifespan: DurationMs(60_000) };
+                tokio::spawn(async move { persist(&cluster, command).await })
+            })
+            .collect();
+        let mut taken = 0;
+        for task in tasks {
+            taken += usize::from(matches!(task.await.unwrap(), Outcome::Taken(true)));
+        }
 
-    assert_eq!(taken, 1);
+        assert!(taken <= 1, "{taken}");
+        if taken == 1 {
+            return;
+        }
+    }
+    panic!("no round had a winner");
 }
