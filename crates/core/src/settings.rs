@@ -18,7 +18,7 @@ use crate::support::{Keys, Support};
 pub struct Provider {
     /// Keycloak's provider id.
     pub id: &'static str,
-    /// What Keyraft does with the provider. Unless it runs, this covers all its keys.
+    /// Keyraft's support for the provider. Unless it runs, this covers all its keys.
     pub support: Support,
     /// Its keys, in groups that providers can share.
     pub keys: &'static [Keys],
@@ -42,7 +42,7 @@ impl Provider {
         registry.iter().find(|provider| provider.id == id)
     }
 
-    /// What Keyraft does with a key, or `None` if the key is not declared.
+    /// Keyraft's support for a key, or `None` if the key is not declared.
     pub fn key(&self, name: &str) -> Option<Support> {
         if self.support != Support::Run {
             return Some(self.support);
@@ -56,7 +56,7 @@ impl Provider {
 pub struct Settings {
     /// Keycloak's names.
     pub names: &'static [&'static str],
-    /// What Keyraft does with them.
+    /// Keyraft's support for these settings.
     pub support: Support,
     /// For [`Support::Refuses`], which requests are refused.
     pub effect: &'static str,

@@ -1,9 +1,9 @@
-//! Users: creating, changing, finding and deleting them, and what they are given.
+//! Creates, changes, finds and deletes users.
 //!
-//! A user's attributes pass through the realm's user profile, his password through its policy; nothing is
-//! written when either refuses. Whoever would take over an account (a new password, address or name) must
-//! have all the authority that its owner has: else he would give himself the owner's roles. The same holds for
-//! enabling, disabling and deleting an account, which would let a lesser administrator lock out a greater one.
+//! A user's attributes pass through the realm's user profile, and their password through its policy; nothing is
+//! written if either refuses. To prevent privilege escalation, a caller who sets an account's password, email address or
+//! username must have all permissions of its owner. The same holds for enabling, disabling and deleting an account,
+//! which would let an administrator lock out a more privileged one.
 
 mod names;
 mod own_profile;

@@ -50,7 +50,7 @@ use self::{
 };
 use crate::shutdown::Stop;
 
-/// How long an HTTP/2 client has to acknowledge GOAWAY before its idle connection is dropped.
+/// The time that an HTTP/2 client has to acknowledge GOAWAY before its idle connection is dropped.
 const GOAWAY_GRACE: Duration = Duration::from_secs(1);
 /// A request's head of more bytes is refused.
 const MAX_HEAD: usize = 64 * 1_024;
@@ -59,14 +59,14 @@ const MAX_STREAMS: u32 = 128;
 /// Pause after the kernel refused a connection for want of files: trying at once would only burn time.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// How long a client may keep a connection without using it.
+/// The timeouts of connections that a client does not use.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timeouts {
     /// From accepting the connection to the end of its first request head.
     pub first_request: Duration,
     /// From a response to the end of the next request head.
     pub idle: Duration,
-    /// How long a request body may pause or fall behind the minimum rate.
+    /// The time for which a request body may pause or fall behind the minimum rate.
     pub body: Duration,
 }
 

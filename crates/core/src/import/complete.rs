@@ -1,7 +1,8 @@
 //! Turns the representation in a file into the complete representation of the realm that Keycloak makes of it.
 //!
 //! The order is Keycloak's: deprecated fields are converted, the built-in objects are merged in, and then the migrations
-//! run that are newer than the file's `keycloakVersion`. A file without a version is not migrated.
+//! run that are newer than the file's `keycloakVersion`. A file without a version only loses the obsolete
+//! `registration-profile-action`.
 
 use keyraft_model::Rest;
 use serde_json::Value;

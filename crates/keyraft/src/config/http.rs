@@ -51,14 +51,14 @@ section! {
         /// Default `16384`. Env `KEYRAFT_HTTP_MAX_CONNECTIONS`.
         max_connections: u32 = "HTTP_MAX_CONNECTIONS", "16384";
 
-        /// How long a new connection may take to deliver its first request head, including the TLS handshake.
+        /// Time for a new connection to deliver its first request head, including the TLS handshake.
         ///
         /// It also applies to the management port. Raise it if a load balancer opens connections in advance.
         ///
         /// Default `10s`. Env `KEYRAFT_HTTP_FIRST_REQUEST_TIMEOUT`.
         first_request_timeout: Duration = "HTTP_FIRST_REQUEST_TIMEOUT", "10s";
 
-        /// How long a connection stays open after a response until the next request head is complete.
+        /// Time that a connection stays open after a response until the next request head is complete.
         ///
         /// It also closes a connection whose client stops reading a response. Keep it above the load
         /// balancer's idle timeout, or requests are sent on connections that are closing.
@@ -66,7 +66,7 @@ section! {
         /// Default `75s`. Env `KEYRAFT_HTTP_IDLE_TIMEOUT`.
         idle_timeout: Duration = "HTTP_IDLE_TIMEOUT", "75s";
 
-        /// How long a request body may pause, or fall behind a rate of 500 bytes per second.
+        /// Time that a request body may pause, or fall behind a rate of 500 bytes per second.
         ///
         /// Default `30s`. Env `KEYRAFT_HTTP_BODY_TIMEOUT`.
         body_timeout: Duration = "HTTP_BODY_TIMEOUT", "30s";
