@@ -1,0 +1,9 @@
+//! An empty list of certificate authorities, patched in for `webpki-roots`.
+//!
+//! sqlx adds `sslrootcert` to this list, where libpq trusts the named CA alone. With the list empty, the store
+//! decides which CAs are trusted. Only sqlx depends on this package.
+
+use rustls_pki_types::TrustAnchor;
+
+/// No certificate authority.
+pub const TLS_SERVER_ROOTS: &[TrustAnchor<'static>] = &[];
