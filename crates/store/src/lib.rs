@@ -7,6 +7,7 @@
 //! Entities are a few columns and one `doc`, the entity's own JSON. Their secrets are sealed and opened here,
 //! at the border, so that no caller can forget. What a transaction changed is written into `change` at its end.
 
+mod address;
 mod breaker;
 mod bulk;
 mod catalog;
@@ -47,6 +48,7 @@ pub mod server_state;
 pub mod sessions;
 pub mod users;
 
+pub use address::PostgresUrl;
 pub use changes::Change;
 pub use db::{AfterCommit, Db, Flavor, Settings};
 pub use doc::{SealError, Sealer, Versioned};

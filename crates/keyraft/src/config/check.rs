@@ -70,8 +70,7 @@ fn check_timeouts(config: &Config, problems: &mut Vec<Problem>) {
 fn check_database(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
     match config.database.resolve(&config.general.data_dir) {
         Ok(resolved) => {
-            let unused = resolved.unused.iter();
-            warnings.extend(unused.map(|name| format!("db.url: the parameter {name} is not used")));
+            warnings.extend(resolved.warnings.iter().map(|warning| format!("db.url: {warning}")));
         }
         Err(problem) => problems.push(problem),
     }

@@ -9,7 +9,8 @@ use std::{
 };
 
 use keyraft_crypto::secret::Secret;
-use url::Url;
+use keyraft_store::PostgresUrl;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
     problem::Problem,
@@ -30,15 +31,15 @@ section! {
         kind: Option<Kind> = "DB" / "KC_DB", "";
 
         /// Database URL: `postgres://user@host:5432/keyraft`, `sqlite:/var/lib/keyraft/keyraft.db`, or
-        /// Keycloak's `jdbc:postgresql://host/keycloak`.
+        /// Keycloak's `jdbc:postgresql://host/keycloak`. It may list several hosts, separated by commas.
         ///
         /// For any host but localhost, TLS with a verified certificate (`sslmode=verify-full`) is required
-        /// unless `db.tls_mode` or the URL's `sslmode` says otherwise. `sslrootcert` names the CA file.
+        /// unless `db.tls_mode` or the URL's `sslmode` says otherwise. `sslrootcert` names the only trusted CAs.
         ///
         /// Default: `keyraft.db` in the data folder. Env `KEYRAFT_DB_URL` (`_FILE`), Keycloak's `KC_DB_URL`.
         url: Option<Secret> = "DB_URL" / "KC_DB_URL", "";
 
-        /// Database host, used if `db.url` is not set.
+        /// Database host, or several separated by commas, used if `db.url` is not set.
         ///
         /// Default: `localhost` if `db.kind` is `postgres`. Env `KEYRAFT_DB_URL_HOST`, Keycloak's `KC_DB_URL_HOST`.
         host: Option<String> = "DB_URL_HOST" / "KC_DB_URL_HOST", "";
@@ -72,7 +73,7 @@ section! {
         /// `KEYRAFT_DB_TLS_MODE`, Keycloak's `KC_DB_TLS_MODE`.
         tls_mode: Option<TlsMode> = "DB_TLS_MODE" / "KC_DB_TLS_MODE", "";
 
-        /// PEM file with the CA of the database's certificate, for a URL without `sslrootcert`.
+        /// PEM or DER file with the only CAs that may sign the database's certificate, for a URL without `sslrootcert`.
         ///
         /// No default. Env `KEYRAFT_DB_TLS_TRUST_STORE_FILE`, Keycloak's `KC_DB_TLS_TRUST_STORE_FILE`.
         ca_file: Option<String> = "DB_TLS_TRUST_STORE_FILE" / "KC_DB_TLS_TRUST_STORE_FILE", "";
@@ -82,13 +83,15 @@ section! {
         /// Default: the user in `db.url`. Env `KEYRAFT_DB_USERNAME`, Keycloak's `KC_DB_USERNAME`.
         username: Option<String> = "DB_USERNAME" / "KC_DB_USERNAME", "";
 
-        /// Password of the database user.
+        /// Password of the database user, without percent-encoding.
         ///
         /// Default: the password in `db.url`. Env `KEYRAFT_DB_PASSWORD` (`_FILE`), Keycloak's
         /// `KC_DB_PASSWORD`.
         password: Option<Secret> = "DB_PASSWORD" / "KC_DB_PASSWORD", "";
 
         /// Database schema for Keyraft's tables. It must already exist.
+        ///
+        /// A name with capitals means the schema in lower case if that exists. In double quotes it is exact.
         ///
         /// Default: the user's default schema, usually `public`. Env `KEYRAFT_DB_SCHEMA`, Keycloak's
         /// `KC_DB_SCHEMA`.
@@ -161,14 +164,14 @@ pub(crate) enum Target {
     Postgres(Secret),
 }
 
-/// A target, and which parameters of a JDBC URL were left out because they mean nothing here.
+/// A target with the findings about its URL.
 #[derive(Debug, Clone)]
 pub(crate) struct Resolved {
     /// Where to connect.
     pub target: Target,
-    /// Names of parameters that are not used.
-    pub unused: Vec<String>,
-    /// The host, if its certificate is verified only because no TLS setting says otherwise.
+    /// Sentences about parameters that have no effect or a surprising one.
+    pub warnings: Vec<String>,
+    /// The comma-separated hosts whose certificates are verified only because no TLS setting says otherwise.
     pub verified_by_default: Option<String>,
 }
 
@@ -179,7 +182,7 @@ impl Database {
     /// What is wrong with them.
     pub(crate) fn resolve(&self, data_dir: &Path) -> Result<Resolved, Problem> {
         let file =
-            |path| Resolved { target: Target::Sqlite(path), unused: Vec::new(), verified_by_default: None };
+            |path| Resolved { target: Target::Sqlite(path), warnings: Vec::new(), verified_by_default: None };
         let resolved = match (self.used_url(), self.used_host()) {
             (Some(url), _) => match sqlite_path(url) {
                 Some(path) => file(path),
@@ -217,47 +220,55 @@ impl Database {
             .filter(|_| self.url.is_none() && matches!(self.kind, None | Some(Kind::Postgres)))
     }
 
-    fn url_of_parts(&self, host: &str) -> String {
-        // An IPv6 address needs brackets in a URL.
-        let host = if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]") } else { host.to_owned() };
-        format!("postgres://{host}:{}/{}", self.port, self.name)
+    /// The JDBC URL that Keycloak builds from its parts, so that `db.properties` has pgJDBC's parameters.
+    fn url_of_parts(&self, hosts: &str) -> String {
+        let hosts = hosts.split(',').map(|host| match host.trim() {
+            host if host.parse::<Ipv6Addr>().is_ok() => format!("[{host}]"),
+            host if host.starts_with('/') => utf8_percent_encode(host, NON_ALPHANUMERIC).to_string(),
+            host => host.to_owned(),
+        });
+        format!("jdbc:postgresql://{}/{}", hosts.collect::<Vec<_>>().join(","), self.name.replace('+', "%2B"))
     }
 
     fn postgres(&self, text: &str) -> Result<Resolved, Problem> {
         let refused =
             |what: String| Problem::new("db.url", what, "See `keyraft config reference` for examples.");
         let properties = self.properties.as_deref().unwrap_or("").trim_start_matches(['?', '&']);
-        let mut text = text.to_owned();
+        let mut text = text.trim().to_owned();
         if !properties.is_empty() {
-            text.push(if text.contains('?') { '&' } else { '?' });
+            // A `?` before the path may be part of a password.
+            let has_query = text.splitn(4, '/').nth(3).unwrap_or(&text).contains('?');
+            text.push(if has_query { '&' } else { '?' });
             text.push_str(properties);
         }
-        let (mut url, unused) = super::jdbc::postgres_url(&text, self.tls_mode.is_some()).map_err(refused)?;
-        let set = |done: Result<(), ()>, part: &str| {
-            done.map_err(|()| refused(format!("cannot carry the {part} that is set beside it")))
-        };
+        let mut url = PostgresUrl::parse(&text).map_err(refused)?;
+        if !url.has_database() {
+            return Err(refused("names no database".to_owned()));
+        }
+        if self.url.is_none() {
+            url.set_default_port(self.port);
+        }
         if let Some(name) = &self.username {
-            set(url.set_username(name), "user name")?;
+            url.set_user(name);
         }
         if let Some(password) = &self.password {
-            set(url.set_password(Some(password.expose())), "password")?;
+            url.set_password(password.expose());
         }
         if let Some(schema) = &self.schema {
-            url.query_pairs_mut().append_pair("options", &format!("-csearch_path={schema}"));
+            url.set_schema(schema);
         }
-        let has = |url: &Url, wanted: &str| url.query_pairs().any(|(name, _)| name == wanted);
-        if let Some(file) = self.ca_file.as_ref().filter(|_| !has(&url, "sslrootcert")) {
-            url.query_pairs_mut().append_pair("sslrootcert", file);
+        if let Some(file) = &self.ca_file {
+            url.set_default_root_certificate(file);
         }
-        let mut verified_by_default = None;
-        if !has(&url, "sslmode") {
-            let is_verified = self.tls_mode.map_or(!is_local(&url), |mode| mode == TlsMode::VerifyServer);
-            if is_verified && self.tls_mode.is_none() && !has(&url, "sslrootcert") {
-                verified_by_default = url.host_str().map(str::to_owned);
-            }
-            url.query_pairs_mut().append_pair("sslmode", if is_verified { "verify-full" } else { "prefer" });
+        if let Some(mode) = self.tls_mode {
+            url.set_default_verification(mode == TlsMode::VerifyServer);
         }
-        Ok(Resolved { target: Target::Postgres(Secret::new(String::from(url))), unused, verified_by_default })
+        let verified = url.hosts_verified_by_default();
+        Ok(Resolved {
+            target: Target::Postgres(Secret::new(url.expose())),
+            warnings: url.warnings(),
+            verified_by_default: (!verified.is_empty()).then(|| verified.join(",")),
+        })
     }
 }
 
@@ -265,12 +276,6 @@ impl Database {
 fn sqlite_path(url: &str) -> Option<PathBuf> {
     let path = url.strip_prefix("sqlite:")?;
     Some(PathBuf::from(path.strip_prefix("//").unwrap_or(path)))
-}
-
-/// On this machine there is no network to listen on.
-fn is_local(url: &Url) -> bool {
-    let socket = url.query_pairs().any(|(name, value)| name == "host" && value.starts_with('/'));
-    socket || matches!(url.host_str(), None | Some("" | "localhost" | "127.0.0.1" | "[::1]"))
 }
 
 #[cfg(test)]
@@ -320,6 +325,43 @@ mod tests {
         assert!(url(&[("KEYRAFT_DB_URL", "postgres://db.example.com/k")]).ends_with("sslmode=verify-full"));
         assert!(url(&[("KEYRAFT_DB_URL", "postgres://localhost/k")]).ends_with("sslmode=prefer"));
         assert!(url(&[("KEYRAFT_DB_URL", "postgres://db/k?sslmode=disable")]).ends_with("sslmode=disable"));
+    }
+
+    #[test]
+    fn parts_and_properties_have_the_meaning_of_a_jdbc_url() {
+        let properties = "KC_DB_URL_PROPERTIES";
+        for (environment, expected) in [
+            (
+                &[("KC_DB_URL_HOST", "db"), (properties, "?ssl=false&currentSchema=sso&prepareThreshold=0")]
+                    [..],
+                "postgres://db:5432/keycloak?sslmode=prefer&options=-csearch_path%3Dsso&statement-cache-capacity=0",
+            ),
+            (
+                &[("KC_DB_URL_HOST", "a:1, fd00::2,[fd00::3]"), ("KC_DB_URL_PORT", "2")],
+                "postgres://a:1,[fd00::2]:2,[fd00::3]:2/keycloak?sslmode=verify-full",
+            ),
+            (
+                &[("KC_DB_URL_HOST", "/run/pg"), ("KC_DB_URL_DATABASE", "a+b c"), ("KC_DB_USERNAME", "a%41")],
+                "postgres://a%2541@%2Frun%2Fpg:5432/a%2Bb%20c",
+            ),
+            (
+                &[("KC_DB_URL", "postgres://me:a?b@one,two/k"), (properties, "sslmode=require")],
+                "postgres://me:a%3Fb@one,two/k?sslmode=require",
+            ),
+            (
+                &[("KC_DB_URL", "jdbc:postgresql://db/k?ssl=true"), ("KC_DB_TLS_MODE", "disabled")],
+                "postgres://db/k?sslmode=verify-full",
+            ),
+        ] {
+            assert_eq!(url(environment), expected);
+        }
+    }
+
+    #[test]
+    fn a_url_without_a_database_is_refused_without_repeating_it() {
+        let problem = resolve(&[("KC_DB_URL", "jdbc:postgresql://hunter2/")]).expect_err("no database");
+
+        assert_eq!(problem.what, "names no database");
     }
 
     #[test]

@@ -12,7 +12,6 @@ mod database;
 mod general;
 mod hostname;
 mod http;
-mod jdbc;
 mod keycloak;
 mod log;
 mod management;

@@ -133,7 +133,7 @@ fn encryption(url: &str) -> Option<Finding> {
     let mode = query.split('&').find_map(|pair| pair.strip_prefix("sslmode="))?;
     let what = match mode {
         "disable" | "allow" => "passwords and personal data cross the network in clear",
-        "require" => "is encrypted, but whoever answers is trusted",
+        "require" if !query.contains("sslrootcert=") => "is encrypted, but whoever answers is trusted",
         _ => return None,
     };
     let remedy = "Set sslmode=verify-full, and sslrootcert to its CA.";

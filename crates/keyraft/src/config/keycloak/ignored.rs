@@ -24,7 +24,7 @@ const ADVICE: [(&[&str], &str); 14] = [
     (&["KC_LOG"], "logs go to standard error, as text or JSON"),
     (&["KC_SPI_TRUSTSTORE", "-Djavax.net.ssl.trustStore"], "list PEM files in KC_TRUSTSTORE_PATHS"),
     (&["KC_TLS_HOSTNAME_VERIFIER"], "host names are always verified"),
-    (&["KC_DB_MTLS"], "put sslcert and sslkey, as PEM files, into the database URL"),
+    (&["KC_DB_MTLS"], "put sslcert and sslkey, as PEM or DER files, into the database URL"),
     (&["-Dhttp.proxy", "-Dhttps.proxy", "-DsocksProxy"], "set HTTPS_PROXY"),
     (
         &["-Dkeycloak.migration", "-Dkeycloak.import", "KEYCLOAK_IMPORT", "KC_IMPORT"],

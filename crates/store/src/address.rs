@@ -1,0 +1,99 @@
+//! Turns a PostgreSQL URL into the driver's connection options, one set per host.
+//!
+//! The driver never sees the operator's URL: it cannot parse several hosts, and it logs unknown parameters with their
+//! values.
+
+mod parameters;
+mod search_path;
+#[cfg(test)]
+mod tests;
+mod tls;
+mod url;
+
+use std::time::Duration;
+
+use sqlx::{ConnectOptions as _, postgres::PgConnectOptions};
+
+pub use self::url::PostgresUrl;
+use self::{
+    parameters::Parameters,
+    tls::Tls,
+    url::{Host, encode_query},
+};
+use crate::{Error, Settings};
+
+/// The parsed connection settings. It has no `Debug`, because the options print their password.
+pub(crate) struct Address {
+    /// One entry per host, in the URL's order, never empty.
+    ///
+    /// For a password with two readings (see [`PostgresUrl::set_password`]) the hosts follow once more with the second,
+    /// so a rejected password must lead to the next entry like any other failure to connect.
+    ///
+    /// An entry and its clones read their TLS files only once. `entry.clone().ssl_mode(entry.get_ssl_mode())` reads
+    /// renewed PEM files; [`Address::parse`] reads DER files too.
+    pub(crate) hosts: Vec<PgConnectOptions>,
+    /// The schema's name, unquoted; `None` for the server's `search_path`, or if `options` lists several schemas.
+    pub(crate) schema: Option<String>,
+    /// Whether prepared statements are forbidden (JDBC `prepareThreshold=0`, `statement-cache-capacity=0`,
+    /// `pgbouncer=true`).
+    pub(crate) unprepared: bool,
+    /// `load_balance_hosts=random` or `loadBalanceHosts=true`.
+    pub(crate) shuffle: bool,
+}
+
+impl Address {
+    /// Parses the URL and reads the TLS files that it names.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] with a message that contains no secret.
+    pub(crate) fn parse(settings: &Settings) -> Result<Self, Error> {
+        let url = PostgresUrl::parse(&settings.url)
+            .map_err(|reason| Error::Refused(format!("the database URL {reason}")))?;
+        let parameters = &url.parameters;
+        let tls = Tls::load(&url, settings.root_certificates.as_deref()).map_err(Error::Refused)?;
+        let (schema, options) = search_path::split(&parameters.options, parameters.search_path.as_deref());
+        let passwords =
+            std::iter::once(url.password.as_deref()).chain(parameters.fallback_password.as_deref().map(Some));
+        let mut hosts = Vec::new();
+        for password in passwords {
+            for host in &url.hosts {
+                hosts
+                    .push(tls.apply(connect_options(&url, host, password, &options)?, url.ssl_mode_of(host)));
+            }
+        }
+        Ok(Self { hosts, schema, unprepared: parameters.unprepared, shuffle: parameters.shuffle })
+    }
+}
+
+/// The options for one host, without TLS. They are parsed from a URL because only that way does the driver read
+/// `.pgpass` and accept `options` verbatim.
+fn connect_options(
+    url: &PostgresUrl,
+    host: &Host,
+    password: Option<&str>,
+    options: &str,
+) -> Result<PgConnectOptions, Error> {
+    let Parameters { application_name, statement_cache_capacity, .. } = &url.parameters;
+    let address = host.address.map(|address| address.to_string());
+    let port = host.port.map(|port| port.to_string());
+    let capacity = statement_cache_capacity.map(|capacity| capacity.to_string());
+    let query = encode_query([
+        ("host", Some(host.name.as_str()).filter(|name| !name.is_empty()).or(address.as_deref())),
+        ("hostaddr", address.as_deref()),
+        ("port", port.as_deref()),
+        ("dbname", url.database.as_deref()),
+        ("user", url.user.as_deref()),
+        ("password", password),
+        ("options", Some(options).filter(|options| !options.is_empty())),
+        ("application_name", Some(application_name.as_deref().unwrap_or("keyraft"))),
+        ("statement-cache-capacity", capacity.as_deref()),
+    ]);
+    let parsed: PgConnectOptions = format!("postgres:///{query}")
+        .parse()
+        // The driver's error may repeat the password.
+        .map_err(|_| Error::Refused("the database URL cannot be read".into()))?;
+    // PgBouncer refuses this startup parameter.
+    let parsed = parsed.extra_float_digits(None);
+    // By default these are warnings, but the migration steps of a healthy CockroachDB take that long.
+    Ok(parsed.log_slow_statements(log::LevelFilter::Info, Duration::from_secs(1)))
+}

@@ -1,0 +1,228 @@
+//! Interprets the query parameters of a connection URL, under the names of libpq, pgJDBC and sqlx.
+//!
+//! A parameter is applied, ignored with a warning, or refused. It is refused if it restricts which servers are trusted
+//! and the driver cannot enforce that.
+
+use super::{
+    search_path,
+    tls::{SYSTEM, SslMode},
+    url::{Syntax, decode, encode_query, is_name},
+};
+
+const USE_VERIFY_FULL: &str = "remove it, and authenticate the server with sslmode=verify-full";
+
+/// The parameters that are applied.
+#[derive(Default)]
+pub(super) struct Parameters {
+    pub(super) ssl_mode: Option<SslMode>,
+    /// `ssl=true` or `ssl=false`, which counts only without `sslmode`.
+    pub(super) ssl: Option<bool>,
+    pub(super) root_certificate: Option<String>,
+    pub(super) certificate: Option<String>,
+    pub(super) key: Option<String>,
+    pub(super) application_name: Option<String>,
+    /// The server's command-line options, escaped as in the startup message.
+    pub(super) options: String,
+    /// A `search_path` that overrides the one in `options`.
+    pub(super) search_path: Option<String>,
+    /// The second reading of the password.
+    pub(super) fallback_password: Option<String>,
+    /// Never 0, which sets `unprepared` instead.
+    pub(super) statement_cache_capacity: Option<usize>,
+    pub(super) unprepared: bool,
+    pub(super) shuffle: bool,
+}
+
+impl Parameters {
+    /// The query string in libpq's syntax, with the mode that all hosts share and their `hostaddr` list.
+    pub(super) fn query(&self, ssl_mode: Option<SslMode>, addresses: Option<&str>) -> String {
+        let search_path = self.search_path.as_ref().map(|path| search_path::option("search_path", path));
+        let options = format!("{} {}", self.options, search_path.unwrap_or_default());
+        let options = if self.search_path.is_some() { options.trim_start() } else { &self.options };
+        let capacity = if self.unprepared { Some(0) } else { self.statement_cache_capacity };
+        let capacity = capacity.map(|capacity| capacity.to_string());
+        encode_query([
+            ("hostaddr", addresses),
+            ("sslrootcert", self.root_certificate.as_deref()),
+            ("sslcert", self.certificate.as_deref()),
+            ("sslkey", self.key.as_deref()),
+            ("sslmode", ssl_mode.map(SslMode::name)),
+            ("ssl", (ssl_mode.is_none() && self.ssl == Some(true)).then_some("true")),
+            ("options", Some(options).filter(|options| !options.is_empty())),
+            ("application_name", self.application_name.as_deref()),
+            ("statement-cache-capacity", capacity.as_deref()),
+            ("load_balance_hosts", self.shuffle.then_some("random")),
+            ("fallback_password", self.fallback_password.as_deref()),
+        ])
+    }
+}
+
+/// The values of a URL while its query is read. A later value replaces an earlier one, and an empty one is unset.
+#[derive(Default)]
+pub(super) struct Given {
+    pub(super) user: String,
+    pub(super) password: String,
+    pub(super) host: String,
+    pub(super) hostaddr: String,
+    pub(super) port: String,
+    pub(super) database: String,
+    pub(super) parameters: Parameters,
+    pub(super) warnings: Vec<String>,
+    /// The mode that pgJDBC derives from `ssl=true`.
+    jdbc_ssl: Option<SslMode>,
+    has_non_validating_factory: bool,
+    omits_certificate: bool,
+    /// The parameter that asks for a server other than the primary.
+    standby: Option<String>,
+}
+
+impl Given {
+    /// Reads a query string without its `?`.
+    pub(super) fn read_query(&mut self, query: &str, syntax: Syntax) -> Result<(), String> {
+        let mut follows_secret = false;
+        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            let name = decode(name, false)?;
+            // libpq takes `+` literally, but tools that write `options` encode its spaces that way.
+            let value = decode(value, syntax == Syntax::Jdbc || name == "options")?;
+            if self.connection(&name, &value, syntax)? || self.tls(&name, &value, syntax)? {
+                follows_secret = name.ends_with("password");
+            } else if follows_secret || !is_name(&name) {
+                // This may be the rest of a password that has an unescaped `&`.
+                let warning = "an unknown parameter is not used; in a password, write & as %26".to_owned();
+                if !self.warnings.contains(&warning) {
+                    self.warnings.push(warning);
+                }
+            } else {
+                self.warnings.push(format!("the parameter {name} is not used"));
+                follows_secret = name.to_ascii_lowercase().contains("password");
+            }
+        }
+        Ok(())
+    }
+
+    /// Applies a parameter that is not about TLS; `false` if it is none of them.
+    fn connection(&mut self, name: &str, value: &str, syntax: Syntax) -> Result<bool, String> {
+        let parameters = &mut self.parameters;
+        let present = Some(value.to_owned()).filter(|value| !value.is_empty());
+        let is = |wanted: &[&str]| wanted.iter().any(|word| word.eq_ignore_ascii_case(value));
+        match name {
+            "user" => value.clone_into(&mut self.user),
+            "password" => value.clone_into(&mut self.password),
+            "fallback_password" => parameters.fallback_password = present,
+            "host" | "PGHOST" => value.clone_into(&mut self.host),
+            "hostaddr" => value.clone_into(&mut self.hostaddr),
+            "port" | "PGPORT" => value.clone_into(&mut self.port),
+            "dbname" | "PGDBNAME" => value.clone_into(&mut self.database),
+            "application_name" | "ApplicationName" => parameters.application_name = present,
+            "fallback_application_name" => {
+                parameters.application_name = parameters.application_name.take().or(present);
+            }
+            "options" => append(&mut parameters.options, value),
+            "currentSchema" if syntax == Syntax::Jdbc => parameters.search_path = present,
+            "prepareThreshold" => parameters.unprepared |= value == "0",
+            "pgbouncer" => parameters.unprepared |= is(&["true"]),
+            "statement-cache-capacity" => match value.parse() {
+                Ok(0) => parameters.unprepared = true,
+                Ok(capacity) => parameters.statement_cache_capacity = Some(capacity),
+                Err(_) => return Err(format!("has a {name} that is not a number")),
+            },
+            "load_balance_hosts" | "loadBalanceHosts" if is(&["random", "true", "disable", "false"]) => {
+                parameters.shuffle = is(&["random", "true"]);
+            }
+            "target_session_attrs" | "targetServerType" => {
+                let is_primary = is(&["", "any", "read-write", "primary", "master", "preferPrimary"]);
+                self.standby = (!is_primary).then(|| name.to_owned());
+            }
+            // The store's own limit on connecting applies.
+            "connect_timeout" | "connectTimeout" | "loginTimeout" => {}
+            _ => match name.strip_prefix("options[").and_then(|name| name.strip_suffix(']')) {
+                Some(setting) => append(&mut parameters.options, &search_path::option(setting, value)),
+                None => return Ok(false),
+            },
+        }
+        Ok(true)
+    }
+
+    /// Applies or refuses a parameter about TLS or authentication; `false` if it is none of them.
+    fn tls(&mut self, name: &str, value: &str, syntax: Syntax) -> Result<bool, String> {
+        let parameters = &mut self.parameters;
+        let present = Some(value.to_owned()).filter(|value| !value.is_empty());
+        let is = |wanted: &[&str]| wanted.iter().any(|word| word.eq_ignore_ascii_case(value));
+        let refuse = |remedy: &str| Err(format!("has a {name} that Keyraft cannot enforce; {remedy}"));
+        match name {
+            "sslmode" | "ssl-mode" => parameters.ssl_mode = Some(SslMode::parse(value)?),
+            "ssl" => {
+                let is_on = !is(&["false", "0"]);
+                parameters.ssl = Some(is_on);
+                self.jdbc_ssl = (is_on && syntax == Syntax::Jdbc).then_some(SslMode::VerifyFull);
+            }
+            "requiressl" if is(&["1"]) => parameters.ssl = Some(true),
+            "sslrootcert" | "ssl-root-cert" | "ssl-ca" => parameters.root_certificate = present,
+            "sslcert" | "ssl-cert" => parameters.certificate = present,
+            "sslkey" | "ssl-key" => parameters.key = present,
+            // Only an encrypted key needs it, and that is refused when it is read.
+            "sslpassword" => {}
+            "sslcertmode" if is(&["allow", "disable"]) => self.omits_certificate = is(&["disable"]),
+            "sslfactory" => match value.strip_prefix("org.postgresql.ssl.") {
+                Some("NonValidatingFactory") => self.has_non_validating_factory = true,
+                Some("DefaultJavaSSLFactory" | "LibPQFactory" | "jdbc4.LibPQFactory") => {}
+                _ => return refuse("remove it, and name the CA in sslrootcert"),
+            },
+            "channel_binding" | "channelBinding" | "gssencmode" | "gssEncMode" | "require_auth"
+            | "requireAuth" | "requirepeer" | "sslcertmode" | "sslcrl" | "sslcrldir" => {
+                if !is(&["", "disable", "allow", "prefer"]) {
+                    return refuse(USE_VERIFY_FULL);
+                }
+            }
+            "ssl_min_protocol_version" => {
+                if !is(&["", "TLSv1", "TLSv1.1", "TLSv1.2"]) {
+                    return refuse("remove it, and set it on the server instead");
+                }
+            }
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    /// Resolves the parameters that depend on each other or on the number of hosts.
+    pub(super) fn finish(&mut self, hosts: usize) -> Result<(), String> {
+        let parameters = &mut self.parameters;
+        let jdbc_ssl =
+            self.jdbc_ssl.map(|mode| if self.has_non_validating_factory { SslMode::Require } else { mode });
+        parameters.ssl_mode = parameters.ssl_mode.or(jdbc_ssl);
+        if self.omits_certificate {
+            (parameters.certificate, parameters.key) = (None, None);
+        }
+        // As in libpq: anyone can get a certificate from a public CA, so only the host name proves anything.
+        let is_weak = parameters.ssl_mode.is_some_and(|mode| mode != SslMode::VerifyFull);
+        if is_weak && parameters.root_certificate.as_deref() == Some(SYSTEM) {
+            return Err("has sslrootcert=system, which requires sslmode=verify-full".into());
+        }
+        match &self.standby {
+            Some(name) if hosts > 1 => {
+                return Err(format!("has a {name} that does not select the primary, but Keyraft must write"));
+            }
+            // Earlier releases ignored the parameter and started.
+            Some(name) => {
+                self.warnings.push(format!("the parameter {name} is not used: Keyraft needs the primary"));
+            }
+            None => {}
+        }
+        Ok(())
+    }
+}
+
+/// Whether a URL without a path is likely to start its query with this name.
+pub(super) fn is_libpq_keyword(name: &str) -> bool {
+    name.starts_with("ssl")
+        || ["application_name", "dbname", "host", "hostaddr", "options", "password", "port", "user"]
+            .contains(&name)
+}
+
+fn append(options: &mut String, option: &str) {
+    if !options.is_empty() {
+        options.push(' ');
+    }
+    options.push_str(option);
+}

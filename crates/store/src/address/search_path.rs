@@ -1,0 +1,94 @@
+//! Reads and writes `search_path` within the `options` startup parameter, by PostgreSQL's quoting rules.
+
+/// The option that sets a server setting, escaped for `options`.
+pub(super) fn option(name: &str, value: &str) -> String {
+    escape(&format!("-c{name}={value}"))
+}
+
+/// The `search_path` for the schema setting. Text that is not a valid list of identifiers is one literal name.
+pub(super) fn of_setting(text: &str) -> String {
+    let exact = format!("\"{}\"", text.replace('"', "\"\""));
+    match schemas(text).as_deref() {
+        None => exact,
+        // The folded name comes first, because earlier releases put their tables there.
+        Some([folded]) if !text.contains('"') && folded != text.trim() => format!("{folded},{exact}"),
+        Some(_) => text.to_owned(),
+    }
+}
+
+/// Takes the schema out of `options`, where `preferred` overrides their `search_path`, and returns it with the other
+/// options. A `search_path` that is not exactly one schema stays in them.
+pub(super) fn split(options: &str, preferred: Option<&str>) -> (Option<String>, String) {
+    let (mut path, mut kept) = (None, Vec::new());
+    let mut words = words(options).into_iter();
+    while let Some(word) = words.next() {
+        let argument = if word == "-c" { words.next() } else { None };
+        let setting = argument.as_deref().or(word.strip_prefix("--")).or(word.strip_prefix("-c"));
+        match setting.and_then(|setting| setting.split_once('=')) {
+            Some((name, value)) if name.replace('-', "_").eq_ignore_ascii_case("search_path") => {
+                path = Some(value.to_owned());
+            }
+            _ => kept.extend(std::iter::once(&word).chain(&argument).map(|word| escape(word))),
+        }
+    }
+    let path = preferred.map(str::to_owned).or(path);
+    if let Some([schema]) = path.as_deref().and_then(schemas).as_deref() {
+        return (Some(schema.clone()), kept.join(" "));
+    }
+    kept.extend(path.map(|path| option("search_path", &path)));
+    (None, kept.join(" "))
+}
+
+/// Splits `options` at white space; a backslash escapes the next character.
+fn words(options: &str) -> Vec<String> {
+    let (mut words, mut word) = (Vec::new(), String::new());
+    let mut characters = options.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '\\' => word.extend(characters.next()),
+            _ if character.is_ascii_whitespace() => words.push(std::mem::take(&mut word)),
+            _ => word.push(character),
+        }
+    }
+    words.push(word);
+    words.retain(|word| !word.is_empty());
+    words
+}
+
+fn escape(word: &str) -> String {
+    let mut escaped = String::with_capacity(word.len());
+    for character in word.chars() {
+        if character == '\\' || character.is_ascii_whitespace() {
+            escaped.push('\\');
+        }
+        escaped.push(character);
+    }
+    escaped
+}
+
+/// The names in a `search_path`: quoted ones verbatim, others in lower case. `None` if it is malformed.
+fn schemas(path: &str) -> Option<Vec<String>> {
+    let (mut names, mut rest) = (Vec::new(), path.trim_ascii_start());
+    loop {
+        let mut name = String::new();
+        if rest.starts_with('"') {
+            // A doubled quote ends one quoted part and begins the next.
+            let mut parts = Vec::new();
+            while let Some(quoted) = rest.strip_prefix('"') {
+                let (part, after) = quoted.split_once('"')?;
+                parts.push(part);
+                rest = after;
+            }
+            name.push_str(&parts.join("\""));
+        } else {
+            let end = rest.find(|it: char| it == ',' || it.is_ascii_whitespace()).unwrap_or(rest.len());
+            name.push_str(&rest[..end].to_ascii_lowercase());
+            rest = &rest[end..];
+        }
+        names.push(Some(name).filter(|name| !name.is_empty())?);
+        match rest.trim_ascii_start() {
+            "" => return Some(names),
+            more => rest = more.strip_prefix(',')?.trim_ascii_start(),
+        }
+    }
+}

@@ -1,0 +1,295 @@
+//! Parses and writes PostgreSQL connection URLs in the syntaxes of libpq and pgJDBC.
+//!
+//! The `url` crate cannot do this: these URLs may name several hosts, and `#` and `?` may be part of a password.
+
+use std::net::{IpAddr, Ipv6Addr};
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+use super::{
+    parameters::{self, Parameters},
+    search_path,
+    tls::{SYSTEM, SslMode},
+};
+
+const MAX_BYTES: usize = 16 << 10;
+const MAX_HOSTS: usize = 32;
+/// Everything but the unreserved characters of RFC 3986.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+const ENCODE_PASSWORD: &str = "in a password, write / as %2F, or set db.password instead";
+
+/// The driver whose rules a URL follows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Syntax {
+    Libpq,
+    Jdbc,
+}
+
+/// One server.
+pub(super) struct Host {
+    /// A DNS name, an IP address without brackets, or the folder of a Unix socket; empty for the driver's default.
+    pub(super) name: String,
+    pub(super) port: Option<u16>,
+    /// libpq's `hostaddr`: the IP address to connect to, instead of resolving the name.
+    pub(super) address: Option<IpAddr>,
+}
+
+impl Host {
+    fn is_socket(&self) -> bool {
+        self.name.starts_with('/') && self.address.is_none()
+    }
+
+    /// Whether connections stay on this machine.
+    fn is_local(&self) -> bool {
+        let is_local_name = matches!(self.name.as_str(), "" | "localhost" | "127.0.0.1" | "::1");
+        self.is_socket() || is_local_name && self.address.is_none_or(|address| address.is_loopback())
+    }
+}
+
+/// A connection URL of PostgreSQL or CockroachDB. It has no `Debug`, because it holds a password.
+pub struct PostgresUrl {
+    pub(super) user: Option<String>,
+    pub(super) password: Option<String>,
+    /// Never empty.
+    pub(super) hosts: Vec<Host>,
+    pub(super) database: Option<String>,
+    pub(super) parameters: Parameters,
+    warnings: Vec<String>,
+}
+
+impl PostgresUrl {
+    /// Parses `postgres://…`, `postgresql://…` or `jdbc:postgresql:…` of up to 16 KiB and 32 hosts. It reads no file.
+    ///
+    /// # Errors
+    /// The rest of a sentence that starts with "the URL". It repeats no value, because any may be part of a password.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        if text.len() > MAX_BYTES {
+            return Err("is longer than 16 KiB".into());
+        }
+        let (syntax, rest) = strip_scheme(text.trim())?;
+        let rest = rest.strip_prefix("//").map_or_else(|| format!("localhost/{rest}"), str::to_owned);
+        let (credentials, rest) = split_credentials(&rest);
+        let (location, query) = rest.split_once('?').unwrap_or((rest, ""));
+        let (authority, path) = location.split_once('/').unwrap_or((location, ""));
+        if path.split_once('@').is_some_and(|(_, after)| after.contains('/')) {
+            return Err(format!("has an @ after its host; {ENCODE_PASSWORD}"));
+        }
+        let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
+        let (names, ports): (Vec<_>, Vec<_>) = authority.split(',').map(split_port).unzip();
+
+        let mut given = parameters::Given::default();
+        (given.user, given.password) = (decode(user, false)?, decode(password, false)?);
+        (given.host, given.port) = (decode(&names.join(","), false)?, ports.join(","));
+        given.database = decode(path, syntax == Syntax::Jdbc)?;
+        given.read_query(query, syntax)?;
+        let hosts = hosts(&given.host, &given.hostaddr, &given.port)?;
+        given.finish(hosts.len())?;
+
+        let present = |text: String| Some(text).filter(|text| !text.is_empty());
+        Ok(Self {
+            user: present(given.user),
+            password: present(given.password),
+            hosts,
+            database: present(given.database),
+            parameters: given.parameters,
+            warnings: given.warnings,
+        })
+    }
+
+    /// The parameters that have no effect or a surprising one, each as a sentence without values.
+    pub fn warnings(&self) -> Vec<String> {
+        self.warnings.iter().cloned().chain(super::tls::warning(&self.parameters)).collect()
+    }
+
+    /// Whether the URL names a database.
+    pub fn has_database(&self) -> bool {
+        self.database.is_some()
+    }
+
+    /// Sets the port of the hosts that have none.
+    pub fn set_default_port(&mut self, port: u16) {
+        for host in &mut self.hosts {
+            host.port.get_or_insert(port);
+        }
+    }
+
+    /// Replaces the user.
+    pub fn set_user(&mut self, user: &str) {
+        self.user = Some(user.to_owned());
+    }
+
+    /// Replaces the password with one that is not percent-encoded.
+    ///
+    /// Earlier releases decoded it all the same and advised writing `%` as `%25`, so a password that can be decoded has
+    /// two readings. Both are tried, the decoded one first if the password follows that advice.
+    pub fn set_password(&mut self, password: &str) {
+        let mut first = password.to_owned();
+        let mut second = decode(password, false).ok().filter(|decoded| decoded != password);
+        if let Some(decoded) = second.as_mut().filter(|_| password.contains("%25")) {
+            std::mem::swap(&mut first, decoded);
+        }
+        (self.password, self.parameters.fallback_password) = (Some(first), second);
+    }
+
+    /// Replaces the schema. An unquoted name with capitals means the schema in lower case if that exists, as in SQL,
+    /// and otherwise the one with exactly this name.
+    pub fn set_schema(&mut self, schema: &str) {
+        self.parameters.search_path = Some(search_path::of_setting(schema));
+    }
+
+    /// Names the file with the only trusted CAs, unless the URL has `sslrootcert`.
+    pub fn set_default_root_certificate(&mut self, file: &str) {
+        self.parameters.root_certificate.get_or_insert_with(|| file.to_owned());
+    }
+
+    /// Chooses between `verify-full` and `prefer`, unless the URL has `sslmode` or `ssl=true`.
+    pub fn set_default_verification(&mut self, is_verified: bool) {
+        // `ssl=false` is pgJDBC's default, and must not switch off the verification that a setting asks for.
+        if is_verified || self.parameters.ssl != Some(true) {
+            let mode = if is_verified { SslMode::VerifyFull } else { SslMode::Prefer };
+            self.parameters.ssl_mode.get_or_insert(mode);
+        }
+    }
+
+    /// The hosts whose certificates are verified only because no parameter says otherwise.
+    pub fn hosts_verified_by_default(&self) -> Vec<&str> {
+        let Parameters { ssl_mode, ssl, root_certificate, .. } = &self.parameters;
+        let is_default = ssl_mode.is_none() && ssl.is_none() && root_certificate.is_none();
+        self.hosts
+            .iter()
+            .filter(|host| is_default && !host.is_local())
+            .map(|host| host.name.as_str())
+            .collect()
+    }
+
+    /// The TLS mode for one host.
+    pub(super) fn ssl_mode_of(&self, host: &Host) -> SslMode {
+        let Parameters { ssl_mode, ssl, root_certificate, .. } = &self.parameters;
+        match (ssl_mode, ssl) {
+            // As in libpq: PostgreSQL offers no TLS on a Unix socket.
+            _ if host.is_socket() => SslMode::Disable,
+            (Some(mode), _) => *mode,
+            _ if root_certificate.as_deref() == Some(SYSTEM) => SslMode::VerifyFull,
+            (None, Some(false)) => SslMode::Prefer,
+            _ if !host.is_local() => SslMode::VerifyFull,
+            (None, Some(true)) => SslMode::Require,
+            (None, None) => SslMode::Prefer,
+        }
+    }
+
+    /// The URL in libpq's syntax, **with its password**. It has `sslmode` if that is the same for all hosts.
+    pub fn expose(&self) -> String {
+        let user = self.user.as_deref().map(encode).unwrap_or_default();
+        let credentials = match &self.password {
+            Some(password) => format!("{user}:{}@", encode(password)),
+            None if user.is_empty() => user,
+            None => format!("{user}@"),
+        };
+        let hosts = self.hosts.iter().map(|host| {
+            let port = host.port.map(|port| format!(":{port}")).unwrap_or_default();
+            if host.name.parse::<Ipv6Addr>().is_ok() {
+                format!("[{}]{port}", host.name)
+            } else {
+                format!("{}{port}", encode(&host.name))
+            }
+        });
+        let hosts = hosts.collect::<Vec<_>>().join(",");
+        let addresses = self.hosts.iter().any(|host| host.address.is_some()).then(|| {
+            let each =
+                self.hosts.iter().map(|host| host.address.map(|it| it.to_string()).unwrap_or_default());
+            each.collect::<Vec<_>>().join(",")
+        });
+        let mut modes = self.hosts.iter().filter(|host| !host.is_socket()).map(|host| self.ssl_mode_of(host));
+        let common_mode = modes.next().filter(|first| modes.all(|mode| mode == *first));
+        let database = self.database.as_deref().map(encode).unwrap_or_default();
+        let query = self.parameters.query(common_mode, addresses.as_deref());
+        format!("postgres://{credentials}{hosts}/{database}{query}")
+    }
+}
+
+fn strip_scheme(text: &str) -> Result<(Syntax, &str), String> {
+    let (syntax, url) = match text.strip_prefix("jdbc:") {
+        Some(url) => (Syntax::Jdbc, url.trim_start_matches("aws-wrapper:")),
+        None => (Syntax::Libpq, text),
+    };
+    match url.split_once(':') {
+        Some(("postgres" | "postgresql", rest)) => Ok((syntax, rest)),
+        Some((vendor, rest)) if is_name(vendor) && (syntax == Syntax::Jdbc || rest.starts_with("//")) => {
+            Err(format!("is a URL of {vendor}, which is not supported"))
+        }
+        _ => Err("starts with none of postgres://, jdbc:postgresql: and sqlite:".into()),
+    }
+}
+
+/// Whether the text looks like the name of a scheme or parameter, and so may be shown.
+pub(super) fn is_name(text: &str) -> bool {
+    (1..=40).contains(&text.len()) && text.chars().all(|it| it.is_ascii_alphanumeric() || "_-.".contains(it))
+}
+
+/// Splits off `user:password`, which ends at the last `@` before the path.
+fn split_credentials(rest: &str) -> (&str, &str) {
+    let before_path = rest.split('/').next().unwrap_or(rest);
+    // Without a path, an `@` may belong to a parameter: `host?user=me@example.com`.
+    let query = before_path.find('?').filter(|start| {
+        let name = before_path[start + 1..].split_once('=').map(|(name, _)| name);
+        name.is_some_and(parameters::is_libpq_keyword)
+    });
+    match before_path[..query.unwrap_or(before_path.len())].rfind('@') {
+        Some(at) => (&rest[..at], &rest[at + 1..]),
+        None => ("", rest),
+    }
+}
+
+fn split_port(host: &str) -> (&str, &str) {
+    host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).unwrap_or((host, ""))
+}
+
+/// Pairs the comma-separated lists as libpq does: one port applies to all hosts, and an empty item is the default.
+fn hosts(names: &str, addresses: &str, ports: &str) -> Result<Vec<Host>, String> {
+    let lists = [names, addresses, ports].map(|list| list.split(',').map(str::trim).collect::<Vec<_>>());
+    let [names, addresses, ports] = &lists;
+    let count = names.len().max(addresses.len());
+    if count > MAX_HOSTS {
+        return Err(format!("names more than {MAX_HOSTS} hosts"));
+    }
+    let fits = |list: &[&str]| list.len() == count || list.iter().all(|item| item.is_empty());
+    if !fits(names) || !fits(addresses) || !(fits(ports) || ports.len() == 1) {
+        return Err("has lists of different lengths in host, hostaddr and port".into());
+    }
+    let host = |index: usize| {
+        let name = names.get(index).copied().unwrap_or_default();
+        let name = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
+        let is_ipv6 = name.split('%').next().is_some_and(|address| address.parse::<Ipv6Addr>().is_ok());
+        let is_dns_name = name.chars().all(|it| it.is_alphanumeric() || "-._".contains(it));
+        if !(is_dns_name || is_ipv6 || name.starts_with('/')) {
+            return Err("has an invalid host; an IPv6 address needs brackets, as in [::1]:5432".to_owned());
+        }
+        let port = ports.get(index).or(ports.first()).filter(|port| !port.is_empty());
+        let port = port.map(|port| port.parse().ok().filter(|port| *port != 0)).map(|port| {
+            port.ok_or_else(|| format!("has a port that is not from 1 to 65535; {ENCODE_PASSWORD}"))
+        });
+        let address = addresses.get(index).filter(|address| !address.is_empty());
+        let address = address.map(|it| it.parse().map_err(|_| "has a hostaddr that is not an IP address"));
+        Ok(Host { name: name.to_owned(), port: port.transpose()?, address: address.transpose()? })
+    };
+    (0..count).map(host).collect()
+}
+
+/// Percent-decodes a part of a URL. A `%` without two hex digits stands for itself.
+pub(super) fn decode(text: &str, plus_is_space: bool) -> Result<String, String> {
+    let text = if plus_is_space { text.replace('+', " ") } else { text.to_owned() };
+    // A NUL would end the value in the startup message and begin another parameter.
+    let decoded = percent_decode_str(&text).decode_utf8().ok().filter(|decoded| !decoded.contains('\0'));
+    decoded.map(Into::into).ok_or_else(|| "has a %-escape that is not UTF-8 text; write % as %25".into())
+}
+
+fn encode(text: &str) -> String {
+    utf8_percent_encode(text, ENCODED).to_string()
+}
+
+/// The query string, with its `?`, of the parameters that have a value.
+pub(super) fn encode_query<const N: usize>(pairs: [(&str, Option<&str>); N]) -> String {
+    let pairs = pairs.iter().filter_map(|(name, value)| Some(format!("{name}={}", encode((*value)?))));
+    let query = pairs.collect::<Vec<_>>().join("&");
+    if query.is_empty() { query } else { format!("?{query}") }
+}
