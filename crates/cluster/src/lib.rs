@@ -41,7 +41,7 @@ pub use engine::types::Member;
 pub use error::Error;
 pub use lookout::{Neighbour, Sight, look_around};
 pub use members::{ClusterRow, Founder, Founding, Node, Patience, Registry, RegistryError, Role, Status};
-pub use net::{CaSeed, Formation, NetworkSettings, Tls};
+pub use net::{CaSeed, Formation, NetworkSettings, Tls, bind};
 pub use operations::{Operation, Operators};
 pub use presented::Presented;
 pub use small_map::SmallMap;

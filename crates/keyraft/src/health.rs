@@ -4,7 +4,7 @@
 //! The server writes the address of a plain HTTP listener with `/health` into its data folder instead.
 
 use std::{
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -21,11 +21,8 @@ impl Published {
     /// Writes the address of a listener. A failure only affects `keyraft health`, so it is logged.
     pub(crate) async fn new(data_dir: &Path, mut address: SocketAddr) -> Self {
         if address.ip().is_unspecified() {
-            address.set_ip(if address.is_ipv4() {
-                Ipv4Addr::LOCALHOST.into()
-            } else {
-                Ipv6Addr::LOCALHOST.into()
-            });
+            // `::` serves IPv4 too, and `::1` does not exist where IPv6 is switched off, as in many containers.
+            address.set_ip(Ipv4Addr::LOCALHOST.into());
         }
         let path = data_dir.join(FILE);
         let written = async {

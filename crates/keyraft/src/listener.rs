@@ -86,6 +86,11 @@ pub(crate) struct Protocols {
     pub normalizes_paths: bool,
 }
 
+/// Turns the IPv4-mapped address that a dual-stack socket reports into the IPv4 address, for logs and events.
+fn canonical(peer: SocketAddr) -> SocketAddr {
+    SocketAddr::new(peer.ip().to_canonical(), peer.port())
+}
+
 /// A bound socket.
 pub(crate) struct Listener {
     socket: TcpListener,
@@ -106,7 +111,7 @@ impl Listener {
     ) -> anyhow::Result<Self> {
         let address = SocketAddr::new(host, port);
         let socket =
-            TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))?;
+            keyraft_cluster::bind(address).await.with_context(|| format!("cannot listen on {address}"))?;
         Ok(Self { socket, protocols: Arc::new(protocols), timeouts })
     }
 
@@ -138,7 +143,7 @@ impl Listener {
                 },
             };
             let connection = Connection {
-                peer,
+                peer: canonical(peer),
                 router: router.clone(),
                 stop: stop.clone(),
                 timeouts: self.timeouts,
@@ -196,7 +201,7 @@ impl Connection {
     async fn read_preamble(&mut self, stream: &mut TcpStream) -> std::io::Result<Option<TlsAcceptor>> {
         // Prevents IP address spoofing: only trusted peers may send the header.
         if self.protocols.proxies.iter().any(|range| range.contains(self.peer.ip())) {
-            self.peer = proxy_protocol::read_client(stream).await?.unwrap_or(self.peer);
+            self.peer = proxy_protocol::read_client(stream).await?.map_or(self.peer, canonical);
         }
         let mut first = [TLS_HANDSHAKE];
         if self.protocols.tls.is_some() && self.protocols.allows_plain {

@@ -1,7 +1,7 @@
 //! Options of the listeners: monitoring paths, TLS, path normalization, the PROXY protocol and proxy headers.
 
 use anyhow::Result;
-use keyraft_harness::{Keyraft, free_port};
+use keyraft_harness::{Keyraft, free_port, skip};
 use serde_json::Value;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -137,5 +137,30 @@ async fn without_a_strict_host_name_urls_follow_the_proxy_headers() -> Result<()
             "{path}"
         );
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_default_listeners_serve_both_ip_versions_and_events_show_plain_ipv4() -> Result<()> {
+    if std::net::TcpListener::bind("[::1]:0").is_err() {
+        skip("this machine has no IPv6");
+        return Ok(());
+    }
+    let management = free_port()?.to_string();
+    // An empty variable is unset.
+    let settings = [("KC_HTTP_HOST", ""), ("KC_HTTP_MANAGEMENT_PORT", &management), PRODUCTION[1]];
+    let keyraft = Keyraft::start_with(BINARY, &["start-dev"], &settings).await?;
+
+    for (host, address) in [("127.0.0.1", "127.0.0.1"), ("[::1]", "::1")] {
+        let base = keyraft.url().replace("localhost", host);
+        let token = keyraft.http().post(format!("{base}/realms/master/protocol/openid-connect/token"));
+        let refused =
+            token.form(&[("grant_type", "client_credentials"), ("client_id", "unknown")]).send().await?;
+
+        assert_eq!(refused.status(), 401);
+        assert!(keyraft.whole_log().contains(&format!("ip=\"{address}\"")), "{}", keyraft.log());
+        assert_eq!(status(&keyraft, &format!("http://{host}:{management}/health/live")).await?, 200);
+    }
+    assert_eq!(health(&keyraft)?, Some(0));
     Ok(())
 }

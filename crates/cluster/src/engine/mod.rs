@@ -45,7 +45,7 @@ use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use openraft::{Config, ServerState, SnapshotPolicy, async_runtime::WatchReceiver, error::RaftError};
-use tokio::{net::TcpListener, sync::watch, task::AbortHandle};
+use tokio::{sync::watch, task::AbortHandle};
 
 use crate::{
     Error, Group, Metrics, NetworkSettings, Settings, Timing,
@@ -321,7 +321,7 @@ async fn listen(network: &NetworkSettings, timing: &Timing, server: &Arc<Server>
     let settings = network.clone();
     let identity = tokio::task::spawn_blocking(move || net::Identity::new(&settings)).await;
     let identity = identity.map_err(failed)?.map_err(|what| Error::Network(io::Error::other(what)))?;
-    let listener = TcpListener::bind(network.listen).await.map_err(Error::Network)?;
+    let listener = net::bind(network.listen).await.map_err(Error::Network)?;
     let server = Arc::clone(server);
     Ok(Net::new(Arc::new(Tcp::start(listener, Arc::new(identity), server, timing))))
 }

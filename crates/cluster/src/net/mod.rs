@@ -7,6 +7,7 @@
 
 mod answering;
 mod authority;
+mod bind;
 mod call;
 mod connection;
 mod frames;
@@ -29,6 +30,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 
+pub use self::bind::bind;
 pub(crate) use self::call::{CallError, Lane, Target};
 pub use self::settings::{CaSeed, Formation, NetworkSettings, Tls};
 use self::wire::{Hello, Refusal, Request, Response};

@@ -38,8 +38,10 @@ section! {
 
         /// IP address to listen on for other nodes. These connections use mutual TLS.
         ///
-        /// Default `0.0.0.0`. Env `KEYRAFT_CLUSTER_LISTEN`.
-        listen: IpAddr = "CLUSTER_LISTEN", "0.0.0.0";
+        /// `::` means all IPv4 and IPv6 addresses, as for `http.host`.
+        ///
+        /// Default `::`. Env `KEYRAFT_CLUSTER_LISTEN`.
+        listen: IpAddr = "CLUSTER_LISTEN", "::";
 
         /// Port to listen on for other nodes. It cannot be 0.
         ///

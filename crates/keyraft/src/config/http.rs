@@ -10,10 +10,11 @@ section! {
     pub Http in "http" {
         /// IP address or host name to listen on, for HTTP and HTTPS.
         ///
-        /// `0.0.0.0` means all IPv4 interfaces. Startup fails if the machine does not have the address.
+        /// `::` means all addresses, IPv4 and, where the machine has it, IPv6. `0.0.0.0` means all IPv4 addresses.
+        /// Startup fails if the machine does not have the address.
         ///
-        /// Default `0.0.0.0`. Env `KEYRAFT_HTTP_HOST`, Keycloak's `KC_HTTP_HOST`.
-        host: IpAddr = "HTTP_HOST" / "KC_HTTP_HOST", "0.0.0.0";
+        /// Default `::`. Env `KEYRAFT_HTTP_HOST`, Keycloak's `KC_HTTP_HOST`.
+        host: IpAddr = "HTTP_HOST" / "KC_HTTP_HOST", "::";
 
         /// HTTP port. 0 selects a free port, for tests.
         ///
