@@ -17,6 +17,7 @@ mod data;
 mod database;
 mod eligibility;
 mod faults;
+mod first_start;
 mod flows;
 mod load;
 mod login;

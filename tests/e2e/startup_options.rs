@@ -77,3 +77,17 @@ async fn disabled_features_are_not_served() -> Result<()> {
     assert_eq!(keyraft.read(&user).await?["username"], "alice");
     Ok(())
 }
+
+#[tokio::test]
+async fn a_healthy_first_start_logs_no_warning() -> Result<()> {
+    let line = "start --hostname=https://sso.test --http-enabled=true --proxy-headers=xforwarded \
+                --proxy-trusted-addresses=10.0.0.1";
+    let keyraft =
+        Keyraft::start_with(BINARY, &line.split_whitespace().collect::<Vec<_>>(), &PRODUCTION).await?;
+    keyraft.token().await?;
+
+    let log = keyraft.whole_log();
+
+    assert!(log.contains(" INFO ") && !log.contains(" WARN ") && !log.contains(" ERROR "), "{log}");
+    Ok(())
+}

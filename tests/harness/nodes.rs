@@ -52,6 +52,8 @@ pub struct Setup {
     pub dns: bool,
     /// Whether the nodes' clocks can be set: see [`Nodes::step_clock`].
     pub clocks: bool,
+    /// The host at which the nodes reach each other.
+    pub peer_host: &'static str,
     /// When silence counts.
     pub silence: Silence,
     /// Further settings of all nodes.
@@ -68,6 +70,7 @@ impl Setup {
             weather: false,
             dns: false,
             clocks: false,
+            peer_host: "127.0.0.1",
             silence: Silence::Late,
             settings: Vec::new(),
         }
@@ -132,7 +135,7 @@ impl Nodes {
         let edges = if setup.edges { Some(Edges::start(ports).await?) } else { None };
         let reached = |place: usize| edges.as_ref().map_or(ports[place], |edges| edges.port(place));
         let peers: Vec<String> =
-            (0..ports.len()).map(|place| format!("127.0.0.1:{}", reached(place))).collect();
+            (0..ports.len()).map(|place| format!("{}:{}", setup.peer_host, reached(place))).collect();
         let dns = if setup.dns { Some(Dns::start(&ports[..setup.count]).await?) } else { None };
         let mut members: Vec<Node> = (0..ports.len())
             .map(|place| {

@@ -6,7 +6,7 @@
 
 use std::{
     sync::{Arc, OnceLock},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use keyraft_cluster::Operators;
@@ -40,24 +40,44 @@ pub(crate) trait Probe: Send + Sync + 'static {
 
 /// How often it is looked whether this node is ready.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The time for which a starting node may be unready without a warning: it migrates and waits for the other nodes.
+const START_GRACE: Duration = Duration::from_mins(2);
 
 /// What the log has not heard yet.
 #[derive(Debug, PartialEq, Eq)]
 enum News {
+    Starting(String),
     Unready(String),
     ReadyAgain,
 }
 
 /// What was logged last.
 #[derive(Default)]
-struct Told(Option<String>);
+struct Told {
+    reason: Option<String>,
+    is_starting: bool,
+}
 
 impl Told {
+    fn starting() -> Self {
+        Self { reason: None, is_starting: true }
+    }
+
+    /// Makes every reason from now on a warning, including the current one.
+    fn end_start(&mut self) {
+        if self.is_starting {
+            *self = Self::default();
+        }
+    }
+
     /// What is new about why this node is not ready: numbers in the reason are not, they move all the time.
     fn news(&mut self, unready: Option<String>) -> Option<News> {
         let kind = |why: &String| why.replace(|sign: char| sign.is_ascii_digit(), "");
-        let is_new = self.0.as_ref().map(kind) != unready.as_ref().map(kind);
-        self.0.clone_from(&unready);
+        let is_new = self.reason.as_ref().map(kind) != unready.as_ref().map(kind);
+        self.reason.clone_from(&unready);
+        if self.is_starting {
+            return unready.filter(|_| is_new).map(News::Starting);
+        }
         is_new.then(|| unready.map_or(News::ReadyAgain, News::Unready))
     }
 }
@@ -97,10 +117,15 @@ impl Readiness {
     /// Logs each new reason for which this node is not ready, and when there is none any more, until it stops. Probes
     /// show the moment alone, and nobody may have looked.
     pub(crate) async fn tell(self, pulse: Pulse) {
-        let mut told = Told::default();
+        let (began, mut told) = (Instant::now(), Told::starting());
         while self.phase() != Phase::Stopping {
-            let unready = self.probe().map_or_else(|| self.waits_for(), Probe::unready);
+            let probe = self.probe();
+            let unready = probe.map_or_else(|| self.waits_for(), Probe::unready);
+            if probe.is_some() && unready.is_none() || began.elapsed() > START_GRACE {
+                told.end_start();
+            }
             match told.news(unready) {
+                Some(News::Starting(why)) => tracing::info!(why, "not ready yet"),
                 Some(News::Unready(why)) => tracing::warn!(why, "not ready"),
                 Some(News::ReadyAgain) => tracing::info!("ready again"),
                 None => {}
@@ -134,6 +159,18 @@ impl Readiness {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_reason_becomes_a_warning_only_after_the_start() {
+        let (mut told, why) = (Told::starting(), "2 of 3 nodes are here".to_owned());
+
+        assert_eq!(told.news(Some(why.clone())), Some(News::Starting(why.clone())));
+        assert_eq!(told.news(Some(why.clone())), None);
+        told.end_start();
+        assert_eq!(told.news(Some(why.clone())), Some(News::Unready(why.clone())));
+        told.end_start();
+        assert_eq!(told.news(Some(why)), None);
+    }
 
     #[test]
     fn a_reason_is_told_when_it_changes_and_not_when_its_numbers_do() {

@@ -35,6 +35,8 @@ const REPLICAS: Duration = Duration::from_secs(10);
 const PULSES: Duration = Duration::from_secs(5);
 /// How long a change may take; a majority that goes away meanwhile must not hold the loop.
 const CHANGE: Duration = Duration::from_secs(10);
+/// The start of the refusal that a joining node gets while another change is in progress.
+pub(super) const CHANGING: &str = "the membership is changing";
 
 /// Keeps the membership while this node leads.
 pub(super) async fn lead(members: Arc<Members>) {
@@ -224,7 +226,7 @@ impl Members {
         let added = raft.change_membership_if(ChangeMembers::AddNodes(nodes), true, guard);
         match tokio::time::timeout(CHANGE, added).await {
             Ok(Ok(_)) => Answer::Done,
-            Ok(Err(error)) => Answer::No(format!("the membership is changing: {error}")),
+            Ok(Err(error)) => Answer::No(format!("{CHANGING}: {error}")),
             Err(_) => Answer::NoLeader,
         }
     }

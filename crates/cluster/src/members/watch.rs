@@ -147,7 +147,11 @@ pub(super) async fn own_place(members: Arc<Members>) {
         if let Some(Answer::No(why)) = answer
             && said.as_ref() != Some(&why)
         {
-            tracing::warn!("the cluster does not take this node in: {why}");
+            if why.starts_with(super::lead::CHANGING) {
+                tracing::info!("waiting to join the cluster: {why}");
+            } else {
+                tracing::warn!("the cluster does not take this node in: {why}");
+            }
             said = Some(why);
         }
     }
