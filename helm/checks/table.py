@@ -1,5 +1,6 @@
-"""The table of values in the chart's README, made of the comments in `values.yaml`."""
+"""The chart's README: its first example, and its table of values, made of the comments in `values.yaml`."""
 
+import functools
 import json
 import re
 
@@ -44,7 +45,7 @@ def write():
     README.write_text(before + BEGIN + made() + END + rest.partition(END)[2])
 
 
-def checks(_):
+def checks(chart):
     def current():
         """The README's table of values is current (`helm/check --write` renews it)."""
         table = README.read_text().partition(BEGIN)[2].partition(END)[0]
@@ -60,4 +61,23 @@ def checks(_):
         leaves = [path for path, _ in found if not any(other.startswith(f"{path}.") for other, _ in found)]
         yield from (path for path in leaves if path not in explained)
 
-    return current, complete
+    def example():
+        """The README's first example has the values of ci/cockroachdb.yaml, and creates every secret that it mounts."""
+        text = README.read_text()
+        command = text.partition("helm install keyraft ")[2].partition("helm test")[0]
+        values: dict = {}
+        for path, value in re.findall(r"--set ([\w.]+)=(\S+)", command):
+            *folders, name = path.split(".")
+            functools.reduce(lambda place, folder: place.setdefault(folder, {}), folders, values)[name] = value
+        if values != chart.values(FOLDER / "ci" / "cockroachdb.yaml"):
+            yield f"it sets {values}"
+        for volume in chart.release("cockroachdb").pod["spec"]["volumes"]:
+            for source in volume.get("projected", {}).get("sources", [volume]):
+                if secret := source.get("secret"):
+                    name = secret.get("name") or secret["secretName"]
+                    creation = re.search(rf"create secret generic {name} (.*\\\n)*.*", text)
+                    for item in secret.get("items", [{"key": "ca.crt"}]):
+                        if not creation or f"--from-literal={item['key']}=" not in creation[0]:
+                            yield f"it does not create {item['key']} in the secret {name}"
+
+    return current, complete, example

@@ -45,16 +45,16 @@ database:
     # -- Key in that secret.
     key: db-password
   tls:
-    # -- `verify-full`, `verify-ca` (no host name check), `require` (encryption without verification) or `disable`.
+    # -- `verify-full`, `verify-ca` (no host name check), `require` (like `verify-ca` with a CA secret, otherwise no verification) or `disable`.
     mode: verify-full
-    # -- Secret with the database's CA in `ca.crt`, trusted in addition to the public CAs built into Keyraft.
+    # -- Secret with the database's CA in `ca.crt`, which is then the only one trusted. Empty: public CAs.
     existingSecret: ""
     # -- Authenticate with the client certificate in `tls.crt` and `tls.key` of that secret.
     clientCertificate: false
   migration:
     # -- Run migrations in a Job before the pods start, instead of in the first pod.
     enabled: false
-    # -- Database user for migrations. Empty: `database.username`. A separate user must grant that user access to new tables.
+    # -- Database user for migrations. Empty: `database.username`. A separate user needs [`ALTER DEFAULT PRIVILEGES`](#a-separate-user-for-migrations).
     username: ""
     password:
       # -- Secret with the migration user's password.
