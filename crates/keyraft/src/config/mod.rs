@@ -164,6 +164,10 @@ impl Config {
             disabled_features: keycloak::features::disabled(&values.ignored),
             temporary_folder: None,
         };
+        // Values are trimmed when they are read, but white space may be part of a database's password.
+        if let Some(password) = values.get("db.password") {
+            config.database.password = Some(keyraft_crypto::Secret::new(password.text.as_str()));
+        }
         // As in Keycloak, metrics reach the public ports only if they were asked for.
         if config.management.on_main_ports
             && matches!(values.origin("management.metrics_enabled"), sources::Origin::Default)

@@ -111,8 +111,9 @@ fn credentials_are_decoded_by_the_rules_of_their_syntax() {
 
 #[test]
 fn a_separate_password_is_literal_and_its_decoded_reading_is_tried_too() {
-    let printable: String = (' '..='~').chain("äß€".chars()).collect();
-    let table: [(&str, &[&str]); 4] = [
+    let printable: String = ('!'..='~').chain(" äß€".chars()).collect();
+    let table: [(&str, &[&str]); 5] = [
+        (" a b\n", &["a b", " a b\n"]),
         (&printable, &[&printable]),
         ("ab%c3d", &["ab%c3d"]),
         ("ab%41cd", &["ab%41cd", "abAcd"]),

@@ -120,12 +120,12 @@ impl PostgresUrl {
 
     /// Replaces the password with one that is not percent-encoded.
     ///
-    /// Earlier releases decoded it all the same and advised writing `%` as `%25`, so a password that can be decoded has
-    /// two readings. Both are tried, the decoded one first if the password follows that advice.
+    /// Earlier releases trimmed and decoded it, and advised writing `%` as `%25`, so it may have two readings. Both are
+    /// tried, the earlier one first if the password follows that advice or has white space around it.
     pub fn set_password(&mut self, password: &str) {
-        let mut first = password.to_owned();
-        let mut second = decode(password, false).ok().filter(|decoded| decoded != password);
-        if let Some(decoded) = second.as_mut().filter(|_| password.contains("%25")) {
+        let (mut first, trimmed) = (password.to_owned(), password.trim());
+        let mut second = decode(trimmed, false).ok().filter(|decoded| decoded != password);
+        if let Some(decoded) = second.as_mut().filter(|_| password.contains("%25") || trimmed != password) {
             std::mem::swap(&mut first, decoded);
         }
         (self.password, self.parameters.fallback_password) = (Some(first), second);
