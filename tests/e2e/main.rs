@@ -24,6 +24,7 @@ mod conditions;
 mod connection_timeouts;
 mod consent;
 mod crash;
+mod database_settings;
 mod device;
 mod discovery;
 mod docs;
