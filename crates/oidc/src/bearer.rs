@@ -102,15 +102,17 @@ async fn behind(
     let realm = issuer_of(oidc, origin, presented).await?.ok_or(BearerError::Unauthorized)?;
     let view = oidc.core.sessions.view().await?;
     let token = oidc.signatures.verify(kind, &realm, &origin.issuer(&realm.realm), presented, view.now());
-    let token = token.map_err(|_| BearerError::Unauthorized)?;
+    let token = token.map_err(|cause| rejected(&cause))?;
     let live = match live::check(oidc, &realm, &view, &token).await {
         Ok(live) => live,
         Err(Dead::Failure(error)) => return Err(error.into()),
         Err(
-            Dead::Revoked | Dead::RealmDisabled | Dead::ClientDisabled | Dead::UserDisabled | Dead::NoSession,
-        ) => {
-            return Err(BearerError::Unauthorized);
-        }
+            cause @ (Dead::Revoked
+            | Dead::RealmDisabled
+            | Dead::ClientDisabled
+            | Dead::UserDisabled
+            | Dead::NoSession),
+        ) => return Err(rejected(&cause)),
     };
     if let Some(asked_from) = foreign_origin(origin, headers) {
         let allowed = web_origins(&live.client, origin.realm_base(&realm.realm));
@@ -120,6 +122,12 @@ async fn behind(
     }
     let scopes = token.text("scope").unwrap_or_default().split(' ').map(str::to_owned).collect();
     Ok(Bearer { realm, user: live.user, client: live.client, session: live.session, scopes, token })
+}
+
+/// Logs the cause, which the response does not reveal.
+fn rejected(cause: &dyn std::fmt::Debug) -> BearerError {
+    tracing::debug!(?cause, "bearer token rejected");
+    BearerError::Unauthorized
 }
 
 /// The origin of a request that does not come from our own pages.

@@ -220,9 +220,13 @@ impl Writer {
     /// That the log has begun to write is noted before it does: a position row then always is this log's own.
     async fn begin(&self) -> Result<(), Stopped> {
         let (epoch, version) = (self.view().epoch(), self.view().position());
-        if let Some(found) = self.backing.position().await?
-            && found.epoch >= epoch
-        {
+        let found = self.backing.position().await?;
+        // Another node may have become the leader and written that position while the read was under way.
+        self.proposer.read().await?;
+        if self.view().persisted() > Version::default() {
+            return Ok(());
+        }
+        if let Some(found) = found.filter(|found| found.epoch >= epoch) {
             tracing::warn!(epoch = found.epoch + 1, "rows of a lost log were found; a new epoch begins");
             self.propose(Command::NewEpoch { epoch: found.epoch + 1, over_rows: true }).await?;
             return Box::pin(self.begin()).await;
