@@ -261,6 +261,14 @@ async fn all_disks_lost_and_the_database_kept_keeps_everybody_signed_in() -> Res
         for (kept, what) in [(&online, "online"), (&offline, "offline")] {
             let reply = shop.refresh(place, kept.text("refresh_token")?).await?;
             ensure!(reply.status == 200, "{what} at node {place}: {reply:?}\n{}", nodes.log(place));
+            let renewed =
+                shop.post(place, "token/introspect", &[("token", reply.text("access_token")?)]).await?;
+            let earlier =
+                shop.post(place, "token/introspect", &[("token", kept.text("access_token")?)]).await?;
+            ensure!(
+                renewed.body["active"] == true && earlier.body["active"] == false,
+                "{renewed:?} {earlier:?}"
+            );
         }
         let reply = shop.refresh(place, ended.text("refresh_token")?).await?;
         ensure!((reply.status, reply.text("error")?) == (400, "invalid_grant"), "node {place}: {reply:?}");

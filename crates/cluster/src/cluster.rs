@@ -19,6 +19,9 @@ use crate::{
     shared::Shared,
 };
 
+/// The interval at which a read checks whether the first second of a new epoch is over.
+const EPOCH_POLL: Duration = Duration::from_millis(20);
+
 /// Where and how the maps are kept.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -209,7 +212,15 @@ impl Cluster {
     pub async fn view(&self) -> Result<View, Error> {
         self.engine.read().await?;
         self.check_begun()?;
-        Ok(View::new(Arc::clone(&self.shared)))
+        loop {
+            let view = View::new(Arc::clone(&self.shared));
+            // Access tokens from before a new epoch are refused by `iat`, which counts whole seconds. Waiting out the
+            // epoch's first second keeps new tokens from falling into it.
+            match view.epoch_began() {
+                Some(began) if began.secs() == view.now().secs() => tokio::time::sleep(EPOCH_POLL).await,
+                _ => return Ok(view),
+            }
+        }
     }
 
     /// Whether what this node knows without asking is current: within the last 1.5 s a leader that a majority

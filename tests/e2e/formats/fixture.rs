@@ -87,10 +87,6 @@ impl Fixture {
         };
         let fixture = Self { keyraft, manifest, disk, started, settings, work, _database: database };
         fixture.wait_until_ready().await?;
-        if disk == Disk::Lost {
-            // `iat` counts seconds, so access tokens issued in the new epoch's first second are refused too.
-            tokio::time::sleep(Duration::from_millis(1_100)).await;
-        }
         Ok(fixture)
     }
 

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, unreachable_pub, reason = "test helpers")]
 
 mod common;
+mod epochs;
 mod members;
 mod network;
 mod parallel;

@@ -1,0 +1,107 @@
+//! The start of a new epoch over a database with the rows of a lost log.
+
+use std::{
+    sync::{
+        Arc, LazyLock, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use futures::future::BoxFuture;
+use keyraft_cluster::{
+    Cluster, Settings,
+    backing::{Answer, Backing, BackingError, Batch, Flushed, Whose},
+    row::{Row, Version},
+    session::Kind,
+};
+use keyraft_model::{UnixMs, UserId};
+use tokio::time::sleep;
+
+use crate::common::{
+    Folder,
+    group::{Nodes, view},
+};
+
+/// A database that stores the position and no rows.
+#[derive(Debug, Default)]
+struct Position {
+    stored: Mutex<Option<Version>>,
+    /// Whether the next read waits until a position has been written.
+    delays_next_read: AtomicBool,
+}
+
+impl Position {
+    fn stored(&self) -> Option<Version> {
+        *self.stored.lock().unwrap()
+    }
+}
+
+impl Backing for Position {
+    fn flush(&self, batch: Batch) -> BoxFuture<'_, Result<Flushed, BackingError>> {
+        *self.stored.lock().unwrap() = Some(batch.position);
+        Box::pin(async { Ok(Flushed::Done) })
+    }
+
+    fn position(&self) -> BoxFuture<'_, Result<Option<Version>, BackingError>> {
+        let is_delayed = self.delays_next_read.swap(false, Ordering::SeqCst);
+        Box::pin(async move {
+            while is_delayed && self.stored().is_none() {
+                sleep(Duration::from_millis(10)).await;
+            }
+            Ok(self.stored())
+        })
+    }
+
+    fn find(&self, _: Vec<(String, Kind)>) -> BoxFuture<'_, Result<Answer, BackingError>> {
+        Box::pin(async { Ok(Answer::default()) })
+    }
+
+    fn list(
+        &self,
+        _: Whose,
+        _: Kind,
+        _: UnixMs,
+        _: (Option<(UserId, String)>, usize),
+    ) -> BoxFuture<'_, Result<Answer, BackingError>> {
+        Box::pin(async { Ok(Answer::default()) })
+    }
+
+    fn notices(&self, _: Option<u64>, _: usize) -> BoxFuture<'_, Result<Vec<Row>, BackingError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
+#[tokio::test]
+async fn first_view_of_a_new_epoch_is_in_a_later_second_than_its_start() {
+    let folder = Folder::new();
+    let stored = Mutex::new(Some(Version { epoch: 1, index: 9 }));
+    let backing = Arc::new(Position { stored, ..Position::default() });
+    let cluster =
+        Cluster::open(Settings { backing: Some(backing), ..Settings::new(folder.path()) }).await.unwrap();
+
+    let view = view(&cluster).await;
+
+    assert_eq!(view.epoch(), 2);
+    assert!(view.now().secs() > view.epoch_began().unwrap().secs());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn former_leader_does_not_take_its_successors_position_for_a_lost_log() {
+    static DATABASE: LazyLock<Arc<Position>> = LazyLock::new(|| {
+        Arc::new(Position { delays_next_read: AtomicBool::new(true), ..Position::default() })
+    });
+    let nodes = Nodes::start_with(3, |settings| settings.backing = Some(DATABASE.clone())).await;
+    nodes.until("the first leader reads", |_| !DATABASE.delays_next_read.load(Ordering::SeqCst)).await;
+
+    while DATABASE.stored().is_none() {
+        nodes.node(nodes.leader().await).step_down().await;
+        sleep(Duration::from_millis(500)).await;
+    }
+
+    // The time in which the former leader would propose a new epoch.
+    sleep(Duration::from_secs(1)).await;
+    for id in nodes.running() {
+        assert_eq!(view(nodes.node(id)).await.epoch_began(), None, "node {id}");
+    }
+}
