@@ -43,6 +43,9 @@ use crate::{
 /// How often a database that was away at the start is tried.
 const CATCH_UP_EVERY: Duration = Duration::from_millis(500);
 
+/// The interval at which a node checks that its database server still accepts writes.
+const PRIMARY_CHECK: Duration = Duration::from_secs(1);
+
 /// How long a first start waits for its database.
 const FIRST_ANSWER: Duration = Duration::from_mins(1);
 
@@ -86,6 +89,7 @@ pub(crate) async fn open(
     };
     // They end when the store is closed.
     begin(&loops, "changes", &core, keyraft_core::changes::follow);
+    begin(&loops, "primary", &core, follow_primary);
     begin(&loops, "events", &core, keyraft_core::events::write_behind);
     if config.cluster.is_on() {
         begin(&loops, "jobs", &core, |core, pulse| keyraft_core::jobs::run(core, jobs(), pulse));
@@ -159,6 +163,19 @@ async fn catch_up(core: Core, pulse: Pulse) {
         }
         pulse.tick();
         tokio::time::sleep(CATCH_UP_EVERY).await;
+    }
+}
+
+/// Moves this node to the new primary after a failover, even if it writes nothing.
+async fn follow_primary(core: Core, pulse: Pulse) {
+    while !core.store.is_closed() {
+        if !core.store.is_away()
+            && let Err(error) = core.store.follow_primary().await
+        {
+            tracing::debug!(%error, "failed to check whether the database is writable");
+        }
+        pulse.tick();
+        tokio::time::sleep(PRIMARY_CHECK).await;
     }
 }
 
@@ -333,7 +350,7 @@ struct Rooms {
 
 impl Probe for Rooms {
     fn database(&self) -> bool {
-        !self.core.store.is_away()
+        self.core.store.is_healthy()
     }
 
     fn unready(&self) -> Option<String> {

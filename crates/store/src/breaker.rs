@@ -3,10 +3,15 @@
 //! Five failures in a row open it; once a second one caller is let through to look. It is an observation,
 //! never a latch: the first success closes it.
 
-use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
+use std::sync::{
+    Mutex, PoisonError,
+    atomic::{AtomicI64, AtomicU32, Ordering},
+};
 
 const FAILURES_TO_OPEN: u32 = 5;
 const PROBE_EVERY_MS: i64 = 1_000;
+/// The time for which a failed statement marks the database as unhealthy.
+const UNHEALTHY_MS: i64 = 5_000;
 
 /// Counts failures and says whether to try.
 #[derive(Debug, Default)]
@@ -46,9 +51,43 @@ impl Breaker {
     }
 }
 
+/// The last statement that met an outage. Other statements may succeed meanwhile, which keeps the breaker closed:
+/// `CockroachDB` loses single ranges, and a read-only database serves reads.
+#[derive(Debug, Default)]
+pub(crate) struct LastOutage(Mutex<Option<(&'static str, i64)>>);
+
+impl LastOutage {
+    /// Records the outcome of a statement.
+    pub(crate) fn note(&self, statement: &'static str, is_outage: bool, now_ms: i64) {
+        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if is_outage {
+            *last = Some((statement, now_ms));
+        } else {
+            last.take_if(|(failed, _)| *failed == statement);
+        }
+    }
+
+    /// Whether a statement failed recently and has not succeeded since.
+    pub(crate) fn is_recent(&self, now_ms: i64) -> bool {
+        let last = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        last.is_some_and(|(_, at_ms)| now_ms - at_ms < UNHEALTHY_MS)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn outage_is_recent_until_the_same_statement_succeeds_or_five_seconds_pass() {
+        let last = LastOutage::default();
+        last.note("users", true, 0);
+        last.note("changes", false, 1);
+        assert!(last.is_recent(4_999) && !last.is_recent(5_000));
+
+        last.note("users", false, 2);
+        assert!(!last.is_recent(3));
+    }
 
     #[test]
     fn it_opens_after_five_failures_and_lets_one_probe_through_a_second() {

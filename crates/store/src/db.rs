@@ -4,24 +4,23 @@ use std::{
     fmt,
     path::{Path, PathBuf},
     pin::Pin,
-    str::FromStr,
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use sqlx::{
     SqlitePool,
-    postgres::{PgConnectOptions, PgPoolOptions, PgSslMode},
     sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous},
 };
 
 use crate::{
     Change, Error, Sealer, Source, Sql,
-    breaker::Breaker,
+    breaker::{Breaker, LastOutage},
     clock,
     erased::BoxFuture,
     error::Failure,
     lender::Lender,
+    migrate::PING,
     source::{self, Arg, Row},
     tx::{MAX_RUNS, pause},
 };
@@ -96,6 +95,7 @@ struct Inner {
     flavor: OnceLock<Flavor>,
     sealer: Arc<dyn Sealer>,
     breaker: Breaker,
+    last_outage: LastOutage,
     on_commit: OnceLock<Hook>,
 }
 
@@ -127,15 +127,15 @@ impl Db {
                 let _ = flavor.set(Flavor::Sqlite);
                 open_sqlite(settings, &path).await?
             }
-            None if settings.url.starts_with("postgres") => Pools::Pg(postgres_pool(settings)?),
+            None if settings.url.starts_with("postgres") => Pools::Pg(Lender::open(settings)?),
             None => {
                 return Err(Error::Refused(
                     "the database address starts neither with `postgres://` nor with `sqlite:`".into(),
                 ));
             }
         };
-        let on_commit = OnceLock::new();
-        Ok(Self(Arc::new(Inner { pools, flavor, sealer, breaker: Breaker::default(), on_commit })))
+        let (breaker, last_outage, on_commit) = Default::default();
+        Ok(Self(Arc::new(Inner { pools, flavor, sealer, breaker, last_outage, on_commit })))
     }
 
     /// Asks the server what it is, once.
@@ -143,8 +143,8 @@ impl Db {
         match (self.0.flavor.get(), &self.0.pools) {
             (Some(flavor), _) => Ok(*flavor),
             (None, Pools::Lite { .. }) => Ok(Flavor::Sqlite),
-            (None, Pools::Pg(pool)) => {
-                let found = flavor_of(pool).await?;
+            (None, Pools::Pg(lender)) => {
+                let found = lender.flavor().await.map_err(|error| Error::from_driver("open", error))?;
                 Ok(*self.0.flavor.get_or_init(|| found))
             }
         }
@@ -160,18 +160,43 @@ impl Db {
         self.0.breaker.is_open()
     }
 
+    /// Whether the database serves: the breaker is closed, and no statement has met an outage lately.
+    pub fn is_healthy(&self) -> bool {
+        !self.is_away() && !self.0.last_outage.is_recent(clock::now_ms())
+    }
+
     /// Registers what to call with the changes of each committed transaction. Its writer waits for the future that
     /// is returned. Only the first registration counts.
     pub fn on_commit(&self, hook: impl Fn(Self, Vec<Change>) -> AfterCommit + Send + Sync + 'static) {
         let _ = self.0.on_commit.set(Box::new(hook));
     }
 
-    /// Asks the database for a sign of life.
+    /// Reads a table by key. A database without tables passes too.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn ping(&self) -> Result<(), Error> {
-        self.rows(crate::migrate::PING, Vec::new()).await.map(|_| ())
+        let result = match &self.0.pools {
+            Pools::Pg(lender) => async { lender.lend().await?.ping().await }.await,
+            Pools::Lite { readers, .. } => source::lite_rows(readers, PING, Vec::new()).await.map(drop),
+        };
+        match result.map_err(|error| Error::from_driver(PING.name, error)) {
+            Err(error) if error.is_missing_table() => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Reconnects if the server has become read-only.
+    ///
+    /// A failover may leave the former primary running. A node that only reads would otherwise stay with it and miss
+    /// every later change.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn follow_primary(&self) -> Result<(), Error> {
+        let Pools::Pg(lender) = &self.0.pools else { return Ok(()) };
+        let result = async { lender.lend().await?.check_writable().await };
+        result.await.map_err(|error| Error::from_driver("follow_primary", error))
     }
 
     /// Whether [`Db::close`] was called.
@@ -218,8 +243,11 @@ impl Db {
         }
     }
 
-    pub(crate) fn note(&self, failure: Option<Failure>) {
-        self.0.breaker.note(failure.is_some_and(Failure::is_outage), clock::now_ms());
+    /// Records the outcome of a statement or transaction for the breaker and the health check.
+    pub(crate) fn note(&self, statement: &'static str, failure: Option<Failure>) {
+        let (is_outage, now_ms) = (failure.is_some_and(Failure::is_outage), clock::now_ms());
+        self.0.breaker.note(is_outage, now_ms);
+        self.0.last_outage.note(statement, is_outage, now_ms);
     }
 
     /// Runs one writing statement outside any transaction.
@@ -235,18 +263,6 @@ impl Db {
             Pools::Pg(lender) => lender.lend().await?.exec(sql, args).await,
             Pools::Lite { writer, .. } => source::lite_exec(writer, sql, args).await,
         }
-    }
-
-    /// Runs a statement that changes the schema, however long it takes.
-    pub(crate) async fn exec_at_length(&self, sql: Sql) -> Result<(), Error> {
-        let result = match &self.0.pools {
-            Pools::Pg(lender) => match lender.lend().await {
-                Ok(mut loan) => loan.exec_at_length(sql).await,
-                Err(error) => Err(error),
-            },
-            Pools::Lite { writer, .. } => source::lite_exec(writer, sql, Vec::new()).await,
-        };
-        result.map(|_| ()).map_err(|error| Error::from_driver(sql.name, error))
     }
 
     /// Runs one writing statement outside any transaction and returns its rows.
@@ -301,7 +317,7 @@ impl Source for Db {
                     Pools::Lite { readers, .. } => source::lite_rows(readers, sql, args.clone()).await,
                 };
                 let failure = result.as_ref().err().map(Failure::of);
-                self.note(failure);
+                self.note(sql.name, failure);
                 match failure {
                     Some(Failure::Again) if runs < MAX_RUNS => tokio::time::sleep(pause(runs)).await,
                     Some(failure) if runs < 2 && failure.may_retry() => {}
@@ -361,35 +377,4 @@ fn create_private(path: &Path) -> std::io::Result<()> {
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     options.open(path).map(|_| ())
-}
-
-fn postgres_pool(settings: &Settings) -> Result<Lender, Error> {
-    // The driver's own error may repeat the address, and with it the password.
-    let refused = |_| Error::Refused("the database address cannot be read".into());
-    let mut options = PgConnectOptions::from_str(&settings.url).map_err(refused)?;
-    let is_said = settings.url.contains("sslmode=") || settings.url.contains("ssl-mode=");
-    if !is_said && options.get_socket().is_none() {
-        options = options.ssl_mode(PgSslMode::VerifyFull);
-    }
-    if let Some(pem) = settings.root_certificates.as_ref().filter(|_| !settings.url.contains("sslrootcert="))
-    {
-        options = options.ssl_root_cert_from_pem(pem.clone().into_bytes());
-    }
-    let pool = PgPoolOptions::new()
-        .max_connections(settings.max_connections.max(2))
-        .min_connections(0)
-        .acquire_timeout(settings.acquire_timeout)
-        .idle_timeout(Duration::from_mins(5))
-        .max_lifetime(Duration::from_secs(rand::random_range(300..600)))
-        .test_before_acquire(false);
-    Ok(Lender::open(pool, options.application_name("keyraft")))
-}
-
-async fn flavor_of(pool: &Lender) -> Result<Flavor, Error> {
-    let away = |error| Error::from_driver("open", error);
-    let mut first = pool.lend().await.map_err(away)?;
-    let rows = first.rows(crate::migrate::VERSION, Vec::new()).await.map_err(away)?;
-    let row = rows.first().ok_or_else(|| Error::Refused("the database tells no version".into()))?;
-    let is_cockroach = row.text(crate::migrate::VERSION, 0)?.contains("CockroachDB");
-    Ok(if is_cockroach { Flavor::Cockroach } else { Flavor::Postgres })
 }

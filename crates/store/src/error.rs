@@ -60,8 +60,12 @@ pub(crate) enum Failure {
     Unknown,
     /// A unique key is taken.
     Taken,
-    /// The database does not work now: read-only, full, out of memory, files or connections.
+    /// The server takes no writes. After a failover, a new connection leads to one that does.
+    ReadOnly,
+    /// The database does not work now: full, or out of memory, files or connections.
     Down,
+    /// The database gave up while it worked on the statement, as for a range without a quorum.
+    Interrupted,
     /// The database does not take the value: not text, or too large for it.
     Unfit,
     /// Anything else: we are at fault.
@@ -99,17 +103,25 @@ impl Failure {
             "40003" | "08007" => Self::Unknown,
             // Shutdown, crash, starting up, a session that was idle too long, too many connections.
             "57P01" | "57P02" | "57P03" | "57P05" | "25P03" | "53300" => Self::Lost,
-            // "Cached plan must not change result type", after a migration: the driver keeps the dead plan.
-            "0A000" => Self::Outdated,
+            // A prepared statement that a migration has invalidated, or that the session lacks or already has.
+            "0A000" | "26000" | "42P05" => Self::Outdated,
             "23505" => Self::Taken,
             // Not of the encoding, a character that has no place in it, too large for an index.
             "22021" | "22P05" | "54000" => Self::Unfit,
-            // Read-only, cancelled by an operator or a limit, a database or right that was taken away.
-            "25006" | "57014" | "57P04" | "3D000" | "42501" => Self::Down,
+            "25006" => Self::ReadOnly,
+            // Cancelled by an operator or a time limit.
+            "57014" => Self::Interrupted,
+            // A database or a privilege that was taken away.
+            "57P04" | "3D000" | "42501" => Self::Down,
+            // Damaged data, a damaged index.
+            "XX001" | "XX002" => Self::Other,
             _ => match code.get(..2).unwrap_or_default() {
                 "08" => Self::Lost,
-                // Resources, the system below, a refused sign-in.
-                "53" | "58" | "28" => Self::Down,
+                // Resources, failed authentication.
+                "53" | "28" => Self::Down,
+                // System and internal errors. CockroachDB reports an unavailable range as 58C00 or XXUUU, and throttling
+                // for lack of a licence as XXC02.
+                "58" | "XX" => Self::Interrupted,
                 _ => Self::Other,
             },
         }
@@ -136,7 +148,7 @@ impl Failure {
 
     /// Whether the failure says something about the database's health.
     pub(crate) fn is_outage(self) -> bool {
-        matches!(self, Self::Lost | Self::Silent | Self::Down)
+        matches!(self, Self::Lost | Self::Silent | Self::ReadOnly | Self::Down | Self::Interrupted)
     }
 
     /// Whether a transaction that met it may run again from its start.
@@ -146,16 +158,42 @@ impl Failure {
 
     /// Whether the connection that met it is of no more use.
     pub(crate) fn ends_connection(self) -> bool {
-        matches!(self, Self::Lost | Self::Outdated | Self::Silent)
+        matches!(self, Self::Lost | Self::Outdated | Self::Silent | Self::ReadOnly)
     }
 
     /// Whether a COMMIT that met it may have happened all the same.
     pub(crate) fn leaves_doubt(self) -> bool {
-        matches!(self, Self::Lost | Self::Silent | Self::Unknown)
+        matches!(self, Self::Lost | Self::Silent | Self::Unknown | Self::Interrupted)
     }
 }
 
+/// The SQLSTATE, or SQLite's result code, of an error that the database reported.
+pub(crate) fn code_of(error: &sqlx::Error) -> Option<std::borrow::Cow<'_, str>> {
+    error.as_database_error()?.code()
+}
+
 impl Error {
+    /// Whether the statement named a table that does not exist.
+    pub(crate) fn is_missing_table(&self) -> bool {
+        let Self::Corrupt { source, .. } = self else { return false };
+        let reported = source.downcast_ref::<sqlx::Error>().and_then(sqlx::Error::as_database_error);
+        // SQLite has no code of its own for it.
+        reported.is_some_and(|error| {
+            error.code().as_deref() == Some("42P01") || error.message().starts_with("no such table")
+        })
+    }
+
+    /// Whether the error is an outage that may pass without a change to the database's settings or privileges.
+    pub(crate) fn is_transient(&self) -> bool {
+        match self {
+            Self::Unavailable { source: None | Some(sqlx::Error::PoolTimedOut), .. } => true,
+            Self::Unavailable { source: Some(error), .. } => {
+                !matches!(Failure::of(error), Failure::ReadOnly | Failure::Down)
+            }
+            _ => false,
+        }
+    }
+
     /// The reason why TLS with the database failed, if it offers none or its certificate was rejected.
     pub fn tls_failure(&self) -> Option<String> {
         match self {
@@ -178,12 +216,17 @@ impl Error {
             Failure::Unfit => {
                 Self::Invalid("a text is too large or has characters that the database does not take")
             }
+            Failure::Other if matches!(error, sqlx::Error::Configuration(_)) => {
+                Self::Refused(error.to_string())
+            }
             Failure::Other => Self::Corrupt { statement, source: Box::new(error) },
             Failure::Again
             | Failure::Lost
             | Failure::Outdated
             | Failure::Silent
             | Failure::Unknown
+            | Failure::ReadOnly
+            | Failure::Interrupted
             | Failure::Down => Self::Unavailable { statement, source: Some(error) },
         }
     }
@@ -195,7 +238,7 @@ mod tests {
 
     #[test]
     fn codes_of_all_databases_ask_for_the_right_thing() {
-        let table: [(Failure, &[&str]); 8] = [
+        let table: [(Failure, &[&str]); 10] = [
             (Failure::Again, &["40001", "40P01", "55P03"]),
             (Failure::Again, &["5", "6", "15", "17", "261", "262", "516", "517", "773"]),
             (Failure::Unknown, &["40003", "08007"]),
@@ -203,12 +246,11 @@ mod tests {
                 Failure::Lost,
                 &["08000", "08003", "08006", "57P01", "57P02", "57P03", "57P05", "25P03", "53300"],
             ),
-            (Failure::Outdated, &["0A000"]),
+            (Failure::Outdated, &["0A000", "26000", "42P05"]),
+            (Failure::ReadOnly, &["25006"]),
+            (Failure::Interrupted, &["57014", "58030", "58C00", "XX000", "XXUUU", "XXC02"]),
             (Failure::Taken, &["23505", "1555", "2067", "2579"]),
-            (
-                Failure::Down,
-                &["25006", "53000", "53100", "53200", "57014", "58030", "28P01", "3D000", "42501"],
-            ),
+            (Failure::Down, &["53000", "53100", "53200", "28P01", "3D000", "42501"]),
             // CANTOPEN, ISDIR; READONLY, DBMOVED; IOERR, of a write and of memory; NOMEM, FULL, PERM, INTERRUPT.
             (Failure::Down, &["14", "526", "8", "1032", "10", "778", "3082", "7", "13", "3", "9"]),
         ];
@@ -218,7 +260,9 @@ mod tests {
             }
         }
         // A wrong statement, a foreign key, NOT NULL, damage, a file of another kind.
-        for code in ["42601", "42P01", "23503", "23502", "XX001", "1", "787", "1299", "11", "26", "", "x"] {
+        for code in
+            ["42601", "42P01", "23503", "23502", "XX001", "XX002", "1", "787", "1299", "11", "26", "", "x"]
+        {
             assert_eq!(Failure::of_code(code), Failure::Other, "{code}");
         }
         for code in ["22021", "22P05", "54000", "18"] {
@@ -237,7 +281,8 @@ mod tests {
     #[test]
     fn only_what_did_not_commit_is_run_again() {
         assert!(Failure::Again.may_retry() && Failure::Lost.may_retry() && Failure::Outdated.may_retry());
-        for other in [Failure::Unknown, Failure::Silent, Failure::Taken, Failure::Down] {
+        for other in [Failure::Unknown, Failure::Silent, Failure::Taken, Failure::Down, Failure::Interrupted]
+        {
             assert!(!other.may_retry(), "{other:?}");
         }
     }

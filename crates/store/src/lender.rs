@@ -1,159 +1,175 @@
-//! Connections to PostgreSQL and CockroachDB, lent for a while: nothing that is asked over one takes forever.
+//! Lends connections to PostgreSQL and `CockroachDB`, and bounds every wait on them.
 //!
-//! A database that hangs says nothing, and neither do the sockets to one that went away without a word. So an
-//! answer that is late is followed by a question on another connection: who hears nothing there either gives up
-//! and closes his connection, and those that were made before are not used again. A connection also goes back
-//! into the pool within bounds, and never with a transaction open: whoever is dropped in the middle of BEGIN
-//! leaves one that the driver does not know of.
+//! A hung database sends nothing, and neither does the socket to a vanished one. So a late response triggers a probe on
+//! another connection. If that stays unanswered too, the statement fails and no older connection is reused. A connection
+//! returns to the pool within a time limit, and never with an open transaction: a caller that is cancelled during
+//! `BEGIN` leaves one that the driver does not know of.
 
 use std::{
     io,
     pin::pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
-use sqlx::{
-    Executor as _, PgPool, Postgres,
-    pool::{PoolConnection, PoolOptions},
-    postgres::{PgConnectOptions, PgPoolOptions},
-};
+use sqlx::{AssertSqlSafe, Postgres, pool::PoolConnection, postgres::PgPoolOptions};
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    Sql,
+    Error, Flavor, Settings, Sql,
+    endpoint::{self, Endpoint},
     error::Failure,
+    hosts::Hosts,
+    liveness,
     source::{self, Arg, Row},
 };
 
-/// An answer that takes longer is late.
-const LATE: Duration = Duration::from_millis(1_200);
-/// How long the question on another connection may take.
-const SIGN_OF_LIFE: Duration = Duration::from_millis(400);
-/// What takes longer is given up even while the database answers others.
-const MOST: Duration = Duration::from_secs(30);
-/// A connection that cannot be tidied up in this time is closed.
+/// The time after which a response is late.
+const LATE: Duration = Duration::from_millis(800);
+/// The time limit of a probe, including its connection.
+const PROBE: Duration = Duration::from_millis(800);
+/// The time limit of a statement while the database responds to probes.
+const MAX_STATEMENT: Duration = Duration::from_secs(30);
+/// The time limit of a migration step.
+const MAX_SCHEMA_CHANGE: Duration = Duration::from_hours(12);
+/// The time limit for cleaning up a returned connection.
 const RETURN: Duration = Duration::from_secs(1);
-const ALIVE: Sql = crate::migrate::PING;
-/// PostgreSQL compiles a plan that it believes to be costly. Among millions of users it believes that of searches in
-/// partial indexes, and compiles for a third of a second what it then runs in a millisecond.
-const NO_JIT: &str = "SET jit = off";
-/// By the same belief it starts processes to help, which takes 20 ms. A walk over a whole realm still gets them.
-const DEAR_WORKERS: &str = "SET parallel_setup_cost = 25000";
 
-/// The pool, since when its connections are good, and when one of them last brought an answer.
+const IS_READ_ONLY: Sql =
+    Sql::new("lender::IS_READ_ONLY", "SELECT current_setting('transaction_read_only') = 'on'");
+
+/// A connection pool with host selection and a liveness check. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Lender {
-    pool: PgPool,
-    suspicion: Suspicion,
-    heard: Arc<Mutex<Option<Instant>>>,
-}
-
-/// Connections that are older than this are closed instead of lent.
-#[derive(Clone, Debug, Default)]
-struct Suspicion(Arc<Mutex<Option<Instant>>>);
-
-impl Suspicion {
-    fn arise(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
-    }
-
-    fn falls_on(&self, age: Duration) -> bool {
-        let since = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        since.is_some_and(|since| age > since.elapsed())
-    }
+    hosts: Arc<Hosts>,
+    acquire_timeout: Duration,
 }
 
 impl Lender {
-    /// Of that database; the first loan connects.
-    pub(crate) fn open(options: PgPoolOptions, to: PgConnectOptions) -> Self {
-        let suspicion = Suspicion::default();
-        let suspected = suspicion.clone();
-        let options: PoolOptions<Postgres> = options.before_acquire(move |_, about| {
-            let is_good = !suspected.falls_on(about.age);
-            Box::pin(async move { Ok(is_good) })
-        });
-        let options = options.after_connect(|connection, _| {
-            Box::pin(async move {
-                for setting in [NO_JIT, DEAR_WORKERS] {
-                    match connection.execute(setting).await {
-                        // A database that does not know the setting does no such thing.
-                        Ok(_) | Err(sqlx::Error::Database(_)) => {}
-                        Err(error) => return Err(error),
-                    }
-                }
-                Ok(())
-            })
-        });
-        Self { pool: options.connect_lazy_with(to), suspicion, heard: Arc::default() }
-    }
-
-    /// A connection, within the pool's limit of waiting.
+    /// Prepares the pool; the first loan connects.
     ///
     /// # Errors
-    /// None was free or could be made.
+    /// [`Error::Refused`] for settings that cannot be used.
+    pub(crate) fn open(settings: &Settings) -> Result<Self, Error> {
+        let pool = PgPoolOptions::new()
+            .max_connections(settings.max_connections.max(2))
+            .min_connections(0)
+            // `lend` has the shorter limit, which depends on the distance.
+            .acquire_timeout(settings.acquire_timeout + MAX_STATEMENT)
+            .acquire_slow_threshold(MAX_STATEMENT)
+            .idle_timeout(Duration::from_mins(5))
+            .max_lifetime(Duration::from_secs(rand::random_range(300..600)))
+            .test_before_acquire(false);
+        Ok(Self { hosts: Hosts::new(settings, pool)?, acquire_timeout: settings.acquire_timeout })
+    }
+
+    /// The kind of database that the URL leads to.
+    ///
+    /// # Errors
+    /// No host is usable.
+    pub(crate) async fn flavor(&self) -> Result<Flavor, sqlx::Error> {
+        Ok(self.hosts.endpoint().await?.profile.flavor)
+    }
+
+    /// A connection.
+    ///
+    /// # Errors
+    /// None was free or could be made in time.
     pub(crate) async fn lend(&self) -> Result<Loan, sqlx::Error> {
-        match self.pool.acquire().await {
-            Ok(connection) => {
-                Ok(Loan { connection: Some(connection), has_begun: false, lender: self.clone() })
+        let acquire = async {
+            let endpoint = self.hosts.endpoint().await?;
+            let connection = endpoint.pool.acquire().await.inspect_err(|error| {
+                if !endpoint.profile.is_pooled && endpoint::rejects_marker(error) {
+                    endpoint.set_outdated();
+                }
+                self.hosts.reload(&endpoint);
+                self.react(&endpoint, error);
+            })?;
+            let connection = Some(connection);
+            Ok(Loan { connection, has_begun: false, last_statement: "", endpoint, lender: self.clone() })
+        };
+        let limit = self.hosts.liveness.allow(self.acquire_timeout);
+        timeout(limit, acquire).await.unwrap_or_else(|_| {
+            // A pool that is merely busy is no reason to leave the host.
+            if !self.hosts.liveness.has_responded_within(PROBE) {
+                self.hosts.fail_over();
             }
-            Err(error) => {
-                self.judge(&error);
-                Err(error)
-            }
-        }
+            Err(sqlx::Error::PoolTimedOut)
+        })
     }
 
     /// Whether the pool was closed.
     pub(crate) fn is_closed(&self) -> bool {
-        self.pool.is_closed()
+        self.hosts.is_closed()
     }
 
     /// Closes all connections; waits for those that are lent.
     pub(crate) async fn close(&self) {
-        self.pool.close().await;
+        self.hosts.close().await;
     }
 
-    /// The answer, unless the database hangs.
-    async fn hear<T>(&self, answer: impl Future<Output = Result<T, sqlx::Error>>) -> Result<T, sqlx::Error> {
-        let asked = Instant::now();
-        let mut answer = pin!(answer);
-        loop {
-            if let Ok(answer) = timeout(LATE, &mut answer).await {
-                *self.heard.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
-                return answer;
+    /// Waits for the response to `statement`, unless the database hangs.
+    async fn bounded<T>(
+        &self,
+        statement: &str,
+        response: impl Future<Output = Result<T, sqlx::Error>>,
+    ) -> Result<T, sqlx::Error> {
+        let sent = Instant::now();
+        let hangs = async {
+            loop {
+                sleep(LATE).await;
+                // Boxed, because few statements get this far.
+                if sent.elapsed() >= MAX_STATEMENT || !Box::pin(self.is_alive(statement)).await {
+                    break;
+                }
             }
-            if asked.elapsed() >= MOST || !self.is_alive().await {
-                return Err(io::Error::from(io::ErrorKind::TimedOut).into());
-            }
-        }
-    }
-
-    /// Whether another connection brought an answer just now, or does when it is asked for a sign of life. Under
-    /// load there may be none to ask.
-    async fn is_alive(&self) -> bool {
-        let heard = *self.heard.lock().unwrap_or_else(PoisonError::into_inner);
-        if heard.is_some_and(|heard| heard.elapsed() < SIGN_OF_LIFE) {
-            return true;
-        }
-        let alive = async {
-            let mut loan = self.lend().await?;
-            let connection = loan.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
-            let rows = source::pg_rows(&mut **connection, ALIVE, Vec::new()).await;
-            if rows.is_err() {
-                loan.close();
-            }
-            rows
         };
-        matches!(timeout(SIGN_OF_LIFE, alive).await, Ok(Ok(_)))
-    }
-
-    /// An error that may be every connection's makes those that exist suspect.
-    fn judge(&self, error: &sqlx::Error) {
-        if Failure::of(error).ends_connection() {
-            self.suspicion.arise();
+        tokio::select! {
+            biased;
+            response = response => {
+                self.hosts.liveness.record_response(sent.elapsed());
+                response
+            }
+            () = hangs => Err(timed_out()),
         }
     }
+
+    /// Whether the tables of `statement` can be read over another connection.
+    ///
+    /// Under load there may be no connection, or none early enough. Then a recent response to any statement counts.
+    async fn is_alive(&self, statement: &str) -> bool {
+        let (began, limit) = (Instant::now(), self.hosts.liveness.allow(PROBE));
+        let is_busy = || self.hosts.liveness.has_responded_within(limit);
+        let Ok(Ok(mut loan)) = timeout(limit, self.lend()).await else { return is_busy() };
+        let left = limit.saturating_sub(began.elapsed());
+        let probe = format!("{}{}", loan.endpoint.preamble, liveness::probe(statement));
+        match timeout(left, loan.send_unbounded(probe)).await {
+            Ok(Ok(())) => true,
+            // Such as a table that has not been created yet.
+            Ok(Err(error)) if !Failure::of(&error).is_outage() => true,
+            Ok(Err(_)) => false,
+            Err(_) => {
+                loan.close();
+                left < limit / 2 && is_busy()
+            }
+        }
+    }
+
+    /// Retires all connections to a host, and looks for another, after an error that may affect them all.
+    fn react(&self, endpoint: &Endpoint, error: &sqlx::Error) {
+        if Failure::of(error).ends_connection() {
+            self.leave(endpoint);
+        }
+    }
+
+    fn leave(&self, endpoint: &Endpoint) {
+        endpoint.retire_connections();
+        self.hosts.fail_over();
+    }
+}
+
+fn timed_out() -> sqlx::Error {
+    io::Error::from(io::ErrorKind::TimedOut).into()
 }
 
 /// A connection on loan.
@@ -163,35 +179,89 @@ pub(crate) struct Loan {
     connection: Option<PoolConnection<Postgres>>,
     /// Whether a transaction may be open.
     has_begun: bool,
+    /// The statement whose tables are probed if `COMMIT` is late.
+    last_statement: &'static str,
+    endpoint: Arc<Endpoint>,
     lender: Lender,
 }
 
 impl Loan {
     /// Runs a statement and returns its rows.
     pub(crate) async fn rows(&mut self, sql: Sql, args: Vec<Arg>) -> Result<Vec<Row>, sqlx::Error> {
+        let is_wrapped = self.wrap(sql).await?;
         let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
-        let heard = self.lender.hear(source::pg_rows(&mut **connection, sql, args)).await;
-        self.settle(heard)
+        let rows = self.lender.bounded(sql.text, source::pg_rows(&mut **connection, sql, args)).await;
+        self.finish(rows, is_wrapped).await
     }
 
     /// Runs a statement and returns how many rows it changed.
     pub(crate) async fn exec(&mut self, sql: Sql, args: Vec<Arg>) -> Result<u64, sqlx::Error> {
+        let is_wrapped = self.wrap(sql).await?;
         let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
-        let heard = self.lender.hear(source::pg_exec(&mut **connection, sql, args)).await;
-        self.settle(heard)
+        let count = self.lender.bounded(sql.text, source::pg_exec(&mut **connection, sql, args)).await;
+        self.finish(count, is_wrapped).await
     }
 
-    /// Runs a statement that may take as long as it likes: one that changes the schema.
-    pub(crate) async fn exec_at_length(&mut self, sql: Sql) -> Result<u64, sqlx::Error> {
-        let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
-        let heard = source::pg_exec(&mut **connection, sql, Vec::new()).await;
-        self.settle(heard)
+    /// Begins a transaction for a statement that has none and passes through a pooler. Returns whether it did.
+    async fn wrap(&mut self, sql: Sql) -> Result<bool, sqlx::Error> {
+        self.last_statement = sql.text;
+        let is_needed = self.endpoint.profile.is_pooled && !self.has_begun;
+        if is_needed {
+            Box::pin(self.begin("BEGIN")).await?;
+        }
+        Ok(is_needed)
+    }
+
+    async fn finish<T>(
+        &mut self,
+        result: Result<T, sqlx::Error>,
+        is_wrapped: bool,
+    ) -> Result<T, sqlx::Error> {
+        let value = self.settle(result)?;
+        if is_wrapped {
+            Box::pin(self.commit()).await?;
+        }
+        Ok(value)
+    }
+
+    /// Reads a table by key, to check that the database serves data.
+    pub(crate) async fn ping(&mut self) -> Result<(), sqlx::Error> {
+        self.send(format!("{}{}", self.endpoint.preamble, liveness::probe(""))).await
+    }
+
+    /// Leaves a server that has become read-only, as a failed write would.
+    pub(crate) async fn check_writable(&mut self) -> Result<(), sqlx::Error> {
+        let rows = self.rows(IS_READ_ONLY, Vec::new()).await?;
+        if rows.first().is_some_and(|row| matches!(row.bool(IS_READ_ONLY, 0), Ok(true))) {
+            self.lender.leave(&self.endpoint);
+        }
+        Ok(())
+    }
+
+    /// Runs a migration step, which may take hours.
+    ///
+    /// It is sent as a simple query. `CockroachDB` unlocks a `schema_locked` table only for a statement that is alone in
+    /// its transaction, and does not recognize a prepared one from sqlx as such.
+    pub(crate) async fn change_schema(&mut self, step: &str) -> Result<(), sqlx::Error> {
+        let query = match self.endpoint.profile.flavor {
+            Flavor::Cockroach if self.endpoint.profile.is_pooled && self.lender.hosts.has_schema => {
+                let reason = "migrating a named schema of CockroachDB needs a connection without a pooler";
+                return Err(sqlx::Error::Configuration(reason.into()));
+            }
+            Flavor::Cockroach => step.to_owned(),
+            _ => format!("{}SET LOCAL statement_timeout = 0; {step}", self.endpoint.preamble),
+        };
+        let result = timeout(MAX_SCHEMA_CHANGE, self.send_unbounded(query)).await;
+        result.unwrap_or_else(|_| self.settle(Err(timed_out())))
     }
 
     /// Begins a transaction.
     pub(crate) async fn begin(&mut self, begin: &'static str) -> Result<(), sqlx::Error> {
         self.has_begun = true;
-        self.say(begin).await
+        match self.endpoint.preamble.as_str() {
+            "" => self.send(begin.to_owned()).await,
+            preamble => self.send(format!("{begin}; {preamble}")).await,
+        }
     }
 
     /// Commits. After an error the transaction is over too, or its connection is.
@@ -207,27 +277,35 @@ impl Loan {
     }
 
     async fn end(&mut self, statement: &'static str) -> Result<(), sqlx::Error> {
-        let said = self.say(statement).await;
-        self.has_begun &= said.is_err();
-        said
+        let result = self.send(statement.to_owned()).await;
+        self.has_begun &= result.is_err();
+        result
     }
 
-    async fn say(&mut self, statement: &'static str) -> Result<(), sqlx::Error> {
+    /// Sends a simple query, which contains no input from requests.
+    async fn send(&mut self, query: String) -> Result<(), sqlx::Error> {
         let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
-        let said = async { sqlx::raw_sql(statement).execute(&mut **connection).await.map(|_| ()) };
-        let heard = self.lender.hear(said).await;
-        self.settle(heard)
+        let response = sqlx::raw_sql(AssertSqlSafe(query)).execute(&mut **connection);
+        let result = self.lender.bounded(self.last_statement, response).await;
+        self.settle(result).map(drop)
     }
 
-    /// Closes a connection whose answer tells that nothing more will come over it.
-    fn settle<T>(&mut self, heard: Result<T, sqlx::Error>) -> Result<T, sqlx::Error> {
-        if let Err(error) = &heard {
-            self.lender.judge(error);
+    /// Like [`Loan::send`], for a caller with its own time limit.
+    async fn send_unbounded(&mut self, query: String) -> Result<(), sqlx::Error> {
+        let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
+        let result = sqlx::raw_sql(AssertSqlSafe(query)).execute(&mut **connection).await;
+        self.settle(result).map(drop)
+    }
+
+    /// Closes the connection after an error that makes it useless.
+    fn settle<T>(&mut self, result: Result<T, sqlx::Error>) -> Result<T, sqlx::Error> {
+        if let Err(error) = &result {
+            self.lender.react(&self.endpoint, error);
             if Failure::of(error).ends_connection() {
                 self.close();
             }
         }
-        heard
+        result
     }
 
     /// Closes the socket at once: the server rolls back, or never learns of it.

@@ -5,7 +5,13 @@
 //! others wait; a step whose outcome was lost runs again, which `IF NOT EXISTS` makes harmless. SQLite runs all in
 //! one transaction.
 
-use std::{collections::HashSet, sync::LazyLock, time::Duration};
+use std::{
+    collections::HashSet,
+    sync::LazyLock,
+    time::{Duration, Instant},
+};
+
+use tokio::time::{sleep, timeout};
 
 use crate::{
     Db, Error, Flavor, Source, catalog, clock,
@@ -17,7 +23,6 @@ use crate::{
 
 statements! {
     PING_STATEMENT = "SELECT 1";
-    VERSION_STATEMENT = "SELECT version()";
     CREATE_STEPS = "CREATE TABLE IF NOT EXISTS migration_step (id TEXT NOT NULL, applied_ms BIGINT NOT NULL, \
                     CONSTRAINT migration_step_pk PRIMARY KEY (id))";
     CREATE_LEASES = "CREATE TABLE IF NOT EXISTS lease (name TEXT NOT NULL, holder TEXT NOT NULL, \
@@ -27,7 +32,8 @@ statements! {
 }
 
 pub(crate) const PING: Sql = PING_STATEMENT;
-pub(crate) const VERSION: Sql = VERSION_STATEMENT;
+/// The statements that create the tables of the migration itself.
+pub(crate) const BOOKKEEPING: [Sql; 2] = [CREATE_STEPS, CREATE_LEASES];
 
 const FILES: &[(&str, &str)] = &[
     ("0001", include_str!("../../../migrations/0001_base.sql")),
@@ -45,8 +51,16 @@ const FILES: &[(&str, &str)] = &[
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;
-/// How often a step is tried again that met its twin.
-const TWINS: usize = 5;
+const LEASE_SPAN: Duration = Duration::from_millis(LEASE_MS.unsigned_abs());
+/// The interval at which the lease is renewed while steps run.
+const RENEWAL: Duration = Duration::from_secs(5);
+/// The interval at which a waiting node checks the lease and the schema.
+const POLL: Duration = Duration::from_millis(200);
+/// The pause after an outage, and the number of outages without progress after which a migration fails.
+const RETRY: Duration = Duration::from_secs(2);
+const MAX_FAILURES: u32 = 30;
+/// The number of retries of a step that may have collided with the same step of another node.
+const COLLISIONS: usize = 5;
 
 /// One statement of a migration.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,7 +86,7 @@ impl Schema {
     /// The statements as this database needs them; see [`catalog`].
     async fn of(db: &Db) -> Result<&'static Self, Error> {
         static PLAIN: LazyLock<Schema> =
-            LazyLock::new(|| Schema { bookkeeping: [CREATE_STEPS, CREATE_LEASES], steps: steps() });
+            LazyLock::new(|| Schema { bookkeeping: BOOKKEEPING, steps: steps() });
         static COLLATED: LazyLock<Schema> = LazyLock::new(|| {
             // Leaked once per process: statements are static.
             let collated = |text: &str| -> &'static str { catalog::with_collation(text).leak() };
@@ -95,7 +109,7 @@ pub async fn plan(db: &Db) -> Result<Vec<Step>, Error> {
     let applied = match db.rows(APPLIED, args![]).await {
         Ok(rows) => rows.iter().map(|row| row.text(APPLIED, 0)).collect::<Result<HashSet<_>, _>>()?,
         // No table yet: nothing was applied.
-        Err(Error::Corrupt { .. }) => HashSet::new(),
+        Err(error) if error.is_missing_table() => HashSet::new(),
         Err(error) => return Err(error),
     };
     Ok(schema.steps.iter().filter(|step| !applied.contains(&step.id)).cloned().collect())
@@ -120,7 +134,7 @@ async fn run_at_once(db: &Db) -> Result<usize, Error> {
     };
     let failed = |error| Error::from_driver("migrate", error);
     let mut tx = writer.begin_with("BEGIN IMMEDIATE").await.map_err(failed)?;
-    for sql in [CREATE_STEPS, CREATE_LEASES] {
+    for sql in BOOKKEEPING {
         source::lite_exec(&mut *tx, sql, args![]).await.map_err(failed)?;
     }
     let rows = source::lite_rows(&mut *tx, APPLIED, args![]).await.map_err(failed)?;
@@ -138,6 +152,7 @@ async fn run_at_once(db: &Db) -> Result<usize, Error> {
     Ok(count)
 }
 
+/// Migrates under the lease, or waits for the node that holds it. Short outages are waited out.
 async fn run_leased(db: &Db, who: &str) -> Result<usize, Error> {
     // Nodes that start together call themselves alike; a lease that each of them holds keeps nobody out.
     let holder = &format!("{who} {:016x}", rand::random_range(0..u64::MAX));
@@ -145,38 +160,88 @@ async fn run_leased(db: &Db, who: &str) -> Result<usize, Error> {
         catalog::refuse_keycloak_schema(db).await?;
     }
     for sql in Schema::of(db).await?.bookkeeping {
-        create(db, sql).await?;
+        let created = timeout(LEASE_SPAN, create(db, sql.text)).await;
+        created.unwrap_or(Err(Error::Unavailable { statement: sql.name, source: None }))?;
     }
-    while leases::take(db, LEASE, holder, LEASE_MS).await?.is_none() {
-        if plan(db).await?.is_empty() {
-            return Ok(0);
+    let (mut applied, mut failures) = (0, 0);
+    loop {
+        let before = applied;
+        match attempt(db, holder, &mut applied).await {
+            Ok(true) => return Ok(applied),
+            Ok(false) => {
+                failures = 0;
+                sleep(POLL).await;
+            }
+            Err(error) if error.is_transient() && failures < MAX_FAILURES => {
+                failures = if applied > before { 1 } else { failures + 1 };
+                tracing::warn!(%error, "migration interrupted; will retry");
+                sleep(RETRY).await;
+            }
+            Err(error) => return Err(error),
         }
-        tokio::time::sleep(Duration::from_millis(200)).await;
     }
-    let missing = plan(db).await?;
-    for step in &missing {
-        if leases::take(db, LEASE, holder, LEASE_MS).await?.is_none() {
-            return Err(Error::Refused("another node took over the migration".into()));
-        }
-        create(db, Sql::new("migrate", step.text)).await?;
-        db.exec_alone(NOTE, args![&step.id, clock::now_ms()]).await?;
-    }
-    leases::give_back(db, LEASE, holder).await?;
-    Ok(missing.len())
 }
 
-/// Runs a step that may meet its twin: two `CREATE TABLE IF NOT EXISTS` at once can collide in the catalogue.
-async fn create(db: &Db, sql: Sql) -> Result<(), Error> {
-    for _ in 0..TWINS {
-        match db.exec_at_length(sql).await {
-            // What one of two finds in its way there has more than one code: a key, a table, a type.
+/// Applies the missing steps if the lease is free, and counts them. Returns whether the schema is complete.
+async fn attempt(db: &Db, holder: &str, applied: &mut usize) -> Result<bool, Error> {
+    if !take_lease(db, holder).await? {
+        return Ok(plan(db).await?.is_empty());
+    }
+    let apply = async {
+        for step in plan(db).await? {
+            create(db, step.text).await?;
+            db.exec_alone(NOTE, args![&step.id, clock::now_ms()]).await?;
+            *applied += 1;
+        }
+        leases::give_back(db, LEASE, holder).await
+    };
+    tokio::select! {
+        result = apply => result.map(|()| true),
+        // Going on could create an index that the next holder has dropped in a later step.
+        lost = keep_lease(db, holder) => lost.map(|()| false),
+    }
+}
+
+async fn take_lease(db: &Db, holder: &str) -> Result<bool, Error> {
+    Ok(leases::take(db, LEASE, holder, LEASE_MS).await?.is_some())
+}
+
+/// Renews the lease until another node has it.
+///
+/// # Errors
+/// The last failure, once the lease has expired.
+async fn keep_lease(db: &Db, holder: &str) -> Result<(), Error> {
+    let mut renewed = Instant::now();
+    loop {
+        sleep(RENEWAL).await;
+        match take_lease(db, holder).await {
+            Ok(true) => renewed = Instant::now(),
+            Ok(false) => return Ok(()),
+            Err(error) if renewed.elapsed() >= LEASE_SPAN => return Err(error),
+            Err(error) => tracing::debug!(%error, "failed to renew the migration lease"),
+        }
+    }
+}
+
+/// Runs a step. Two `CREATE TABLE IF NOT EXISTS` at once can collide in the catalog, so a failure is retried.
+async fn create(db: &Db, step: &str) -> Result<(), Error> {
+    let Pools::Pg(lender) = db.pools() else {
+        return Err(Error::Refused("SQLite migrates in one transaction".into()));
+    };
+    let run = async || {
+        let result = async { lender.lend().await?.change_schema(step).await };
+        result.await.map_err(|error| Error::from_driver("migrate", error))
+    };
+    for _ in 0..COLLISIONS {
+        match run().await {
+            // A collision has several codes: a duplicate key, table or type, or a serialization failure.
             Err(Error::Conflict { .. } | Error::Unavailable { .. } | Error::Corrupt { .. }) => {
-                tokio::time::sleep(Duration::from_millis(100)).await;
+                sleep(Duration::from_millis(100)).await;
             }
             result => return result,
         }
     }
-    db.exec_at_length(sql).await
+    run().await
 }
 
 /// Statements end with `;` at the end of a line.

@@ -195,6 +195,7 @@ impl Db {
             };
             let result = body(tx.clone()).await;
             tx.roll_back().await;
+            self.note(BEGIN_PG_READ.name, tx.failure());
             match tx.failure() {
                 Some(failure) if failure.may_retry() && run < MAX_RUNS => {
                     tokio::time::sleep(pause(run)).await;
@@ -211,11 +212,14 @@ impl Db {
             Err((failure, error)) if failure.may_retry() => return End::Again(error.into()),
             Err((_, error)) => return End::Done(Err(error.into())),
         };
-        let result = body(tx.clone()).await;
-        if let Some(failure) = tx.failure().filter(|failure| failure.is_outage()) {
-            self.note(Some(failure));
-        }
-        let value = match result {
+        let end = self.run_in(&tx, body, mark).await;
+        self.note(BEGIN_PG.name, tx.failure());
+        end
+    }
+
+    /// Runs `body` and ends the transaction.
+    async fn run_in(&self, tx: &Tx, body: &Body<'_>, mark: Option<String>) -> End {
+        let value = match body(tx.clone()).await {
             Ok(value) if tx.failure().is_none() => value,
             // A closure that swallowed a failure must not commit half of its work.
             Ok(_) => return tx.gave_up(unavailable(COMMIT).into()).await,
@@ -227,7 +231,6 @@ impl Db {
         };
         match tx.commit().await {
             Ok(()) => {
-                self.note(None);
                 self.committed(changes).await;
                 End::Done(Ok(value))
             }
@@ -280,7 +283,11 @@ impl Db {
             }
             Pools::Lite { readers, .. } => readers.begin().await.map(Conn::Lite),
         };
-        self.note(conn.as_ref().err().map(Failure::of));
+        // A success proves nothing: CockroachDB answers BEGIN without reading a range.
+        if let Err(error) = &conn {
+            let name = if isolation.is_some() { BEGIN_PG.name } else { BEGIN_PG_READ.name };
+            self.note(name, Some(Failure::of(error)));
+        }
         let conn = conn.map_err(|error| (Failure::of(&error), Error::from_driver(begin.name, error)))?;
         Ok(Tx(Arc::new(Shared {
             flavor: self.flavor(),
@@ -307,7 +314,7 @@ impl Tx {
                 Conn::Pg(loan) => loan.exec(sql, args).await,
                 Conn::Lite(tx) => source::lite_exec(&mut **tx, sql, args).await,
             };
-            result.map_err(|error| self.failed(sql, error))
+            result.map_err(|error| self.failed(sql.name, error))
         })
     }
 
@@ -330,11 +337,11 @@ impl Tx {
         *self.0.failure.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn failed(&self, sql: Sql, error: sqlx::Error) -> Error {
+    fn failed(&self, statement: &'static str, error: sqlx::Error) -> Error {
         // The first one counts: what follows in the same transaction is only its echo.
         let mut failure = self.0.failure.lock().unwrap_or_else(PoisonError::into_inner);
         failure.get_or_insert(Failure::of(&error));
-        Error::from_driver(sql.name, error)
+        Error::from_driver(statement, error)
     }
 
     /// Gives noted entities their new versions and writes the `change` rows, the first one under the id `mark`.
@@ -360,7 +367,7 @@ impl Tx {
             Conn::Pg(mut loan) => loan.commit().await,
             Conn::Lite(tx) => tx.commit().await,
         };
-        result.map_err(|error| (Failure::of(&error), Error::from_driver(COMMIT, error)))
+        result.map_err(|error| (Failure::of(&error), self.failed(COMMIT, error)))
     }
 
     async fn gave_up(&self, error: Failed) -> End {
@@ -392,7 +399,7 @@ impl Source for Tx {
                 Conn::Pg(loan) => loan.rows(sql, args).await,
                 Conn::Lite(tx) => source::lite_rows(&mut **tx, sql, args).await,
             };
-            result.map_err(|error| self.failed(sql, error))
+            result.map_err(|error| self.failed(sql.name, error))
         })
     }
 

@@ -1,0 +1,215 @@
+//! One host of the database URL: its connection pool, and the session settings that it needs.
+//!
+//! A connection pooler such as `PgBouncer` may give each transaction another server session. Behind one, no statement
+//! is prepared by name, settings last for one transaction, and every statement runs inside a transaction, because
+//! the driver parses and executes in separate round trips.
+
+use std::{
+    io,
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use sqlx::{
+    AssertSqlSafe, Connection as _, PgConnection, PgPool, Row as _,
+    postgres::{PgConnectOptions, PgPoolOptions},
+};
+
+use crate::{Flavor, address::Address, error::code_of};
+
+/// A setting that is sent at connection start. Poolers reject or drop it, so only a direct connection reads it back.
+const MARKER: (&str, &str) = ("keyraft.direct", "on");
+const INSPECT: &str = "SELECT version(), pg_is_in_recovery(), current_setting('transaction_read_only') = 'off', \
+                       COALESCE(current_setting('keyraft.direct', true), '') = 'on'";
+
+/// Settings for PostgreSQL. The last ones are dropped until the server accepts the rest.
+const POSTGRES_SETTINGS: &[&str] = &[
+    // Among millions of users the planner overestimates searches in partial indexes, and compiles for a third of a
+    // second what then runs in a millisecond.
+    "jit = off",
+    // For the same reason it starts parallel workers, which takes 20 ms. A scan of a whole realm still gets them.
+    "parallel_setup_cost = 25000",
+    // Without it, an abandoned statement that waits for a lock keeps its connection slot.
+    "client_connection_check_interval = 1000",
+];
+/// From v26.1, `CockroachDB` locks the schema of a new table, and migrations add indexes right afterwards.
+const COCKROACH_SETTINGS: &[&str] = &["create_table_with_schema_locked = off"];
+
+/// The properties of a host, found out over a connection of its own.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Profile {
+    /// The index in [`Address::hosts`].
+    pub(crate) host: usize,
+    pub(crate) flavor: Flavor,
+    /// Whether a connection pooler is in between.
+    pub(crate) is_pooled: bool,
+    /// Accepted settings, each as `name = value`.
+    settings: Vec<String>,
+}
+
+impl Profile {
+    /// The options for the connections of the pool.
+    pub(crate) fn options(&self, address: &Address) -> PgConnectOptions {
+        let options = address.hosts[self.host].clone();
+        if self.is_pooled { options.statement_cache_capacity(0) } else { options.options([MARKER]) }
+    }
+}
+
+/// The result of [`inspect`].
+#[derive(Debug)]
+pub(crate) struct Inspection {
+    pub(crate) profile: Profile,
+    pub(crate) is_writable: bool,
+    pub(crate) round_trip: Duration,
+}
+
+/// The response to [`INSPECT`].
+struct Status {
+    flavor: Flavor,
+    is_writable: bool,
+    is_direct: bool,
+}
+
+/// Connects to a host once to find its [`Profile`].
+///
+/// # Errors
+/// The host cannot be reached, refuses the connection, or is a standby.
+pub(crate) async fn inspect(address: &Address, host: usize) -> Result<Inspection, sqlx::Error> {
+    let options = &address.hosts[host];
+    let first = if address.unprepared { options.clone() } else { options.clone().options([MARKER]) };
+    let mut connection = match PgConnection::connect_with(&first).await {
+        Err(error) if rejects_marker(&error) => PgConnection::connect_with(options).await?,
+        connected => connected?,
+    };
+    let began = Instant::now();
+    let Status { flavor, is_writable, is_direct } = status(&mut connection, "").await?;
+    let round_trip = began.elapsed();
+    let wanted = if flavor == Flavor::Cockroach { COCKROACH_SETTINGS } else { POSTGRES_SETTINGS };
+    let mut settings = accepted(&mut connection, wanted).await?;
+    settings
+        .extend(address.schema.iter().map(|name| format!("search_path = \"{}\"", name.replace('"', "\"\""))));
+    // The inspection is complete even if the goodbye is lost.
+    let _ = connection.close().await;
+    Ok(Inspection {
+        profile: Profile { host, flavor, is_pooled: !is_direct, settings },
+        is_writable,
+        round_trip,
+    })
+}
+
+/// Whether a connection may have been refused because of [`MARKER`], rather than for credentials, the database's name,
+/// resources or a shutdown.
+pub(crate) fn rejects_marker(error: &sqlx::Error) -> bool {
+    code_of(error).is_some_and(|code| !matches!(code.get(..2), Some("28" | "3D" | "53" | "57")))
+}
+
+/// Runs `prefix`, then [`INSPECT`], in one round trip.
+async fn status(connection: &mut PgConnection, prefix: &str) -> Result<Status, sqlx::Error> {
+    let rows = sqlx::raw_sql(AssertSqlSafe(format!("{prefix}{INSPECT}"))).fetch_all(connection).await?;
+    let row = rows.first().ok_or(sqlx::Error::RowNotFound)?;
+    // A standby may lag, and would then admit a user who has been disabled.
+    if row.try_get(1)? {
+        return Err(io::Error::other("the database server is a standby").into());
+    }
+    let is_cockroach = row.try_get::<&str, _>(0)?.contains("CockroachDB");
+    let flavor = if is_cockroach { Flavor::Cockroach } else { Flavor::Postgres };
+    Ok(Status { flavor, is_writable: row.try_get(2)?, is_direct: row.try_get(3)? })
+}
+
+/// The longest prefix of `wanted` that the server accepts.
+async fn accepted(connection: &mut PgConnection, wanted: &[&str]) -> Result<Vec<String>, sqlx::Error> {
+    let mut settings: Vec<String> = wanted.iter().map(|&setting| setting.to_owned()).collect();
+    while !settings.is_empty() {
+        let trial = format!("BEGIN; {}ROLLBACK", statements("SET LOCAL", &settings));
+        match sqlx::raw_sql(AssertSqlSafe(trial)).execute(&mut *connection).await {
+            Ok(_) => break,
+            Err(sqlx::Error::Database(_)) => {
+                sqlx::raw_sql("ROLLBACK").execute(&mut *connection).await?;
+                settings.pop();
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(settings)
+}
+
+fn statements(command: &str, settings: &[String]) -> String {
+    settings.iter().flat_map(|setting| [command, " ", setting, "; "]).collect()
+}
+
+/// A host that is in use.
+#[derive(Debug)]
+pub(crate) struct Endpoint {
+    pub(crate) profile: Profile,
+    pub(crate) pool: PgPool,
+    /// The statements that each transaction starts with; empty for direct connections.
+    pub(crate) preamble: String,
+    validity: Arc<Validity>,
+}
+
+/// The state that the pool's callbacks share with their [`Endpoint`].
+#[derive(Debug, Default)]
+struct Validity {
+    /// Connections from before this time are closed instead of reused.
+    retired_at: Mutex<Option<Instant>>,
+    /// Whether a new connection contradicted the profile.
+    is_outdated: AtomicBool,
+}
+
+impl Validity {
+    fn admits(&self, age: Duration) -> bool {
+        let retired_at = *self.retired_at.lock().unwrap_or_else(PoisonError::into_inner);
+        retired_at.is_none_or(|at| age <= at.elapsed())
+    }
+}
+
+impl Endpoint {
+    /// Creates the pool, which connects on first use.
+    pub(crate) fn open(address: &Address, profile: Profile, pool: PgPoolOptions) -> Self {
+        let options = profile.options(address);
+        let (session, preamble) = if profile.is_pooled {
+            (String::new(), statements("SET LOCAL", &profile.settings))
+        } else {
+            (statements("SET", &profile.settings), String::new())
+        };
+        let validity = Arc::new(Validity::default());
+        let (for_reuse, for_new, is_pooled) =
+            (Arc::clone(&validity), Arc::clone(&validity), profile.is_pooled);
+        let pool = pool
+            .before_acquire(move |_, about| Box::pin(std::future::ready(Ok(for_reuse.admits(about.age)))))
+            .after_connect(move |connection, _| {
+                let (validity, session) = (Arc::clone(&for_new), session.clone());
+                Box::pin(async move {
+                    // The host name may lead to another server by now.
+                    let checked = match status(connection, &session).await {
+                        Ok(status) if is_pooled || status.is_direct => return Ok(()),
+                        Ok(_) => {
+                            Err(io::Error::other("the database is now behind a connection pooler").into())
+                        }
+                        Err(error) => Err(error),
+                    };
+                    validity.is_outdated.store(true, Ordering::Relaxed);
+                    checked
+                })
+            })
+            .connect_lazy_with(options);
+        Self { profile, pool, preamble, validity }
+    }
+
+    /// Keeps all existing connections from being reused.
+    pub(crate) fn retire_connections(&self) {
+        *self.validity.retired_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    /// Requires a new inspection before the host is used again.
+    pub(crate) fn set_outdated(&self) {
+        self.validity.is_outdated.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_outdated(&self) -> bool {
+        self.validity.is_outdated.load(Ordering::Relaxed)
+    }
+}

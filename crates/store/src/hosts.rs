@@ -1,0 +1,207 @@
+//! Selects the host to use among those of the database URL, and another one after a failure.
+//!
+//! A search contacts all hosts, one shortly after the other, and takes the first that accepts writes. If none does,
+//! it takes a read-only one. At most one search runs at a time, and it outlives the callers that wait for it.
+
+use std::{
+    io,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use sqlx::postgres::PgPoolOptions;
+use tokio::{
+    sync::watch,
+    task::{JoinHandle, JoinSet},
+    time::{sleep, timeout, timeout_at},
+};
+
+use crate::{
+    Error, Flavor, Settings,
+    address::Address,
+    endpoint::{self, Endpoint, Inspection},
+    liveness::Liveness,
+};
+
+/// The head start that each host has over the next.
+const STAGGER: Duration = Duration::from_millis(100);
+/// The time that one host has to complete an inspection.
+const INSPECTION: Duration = Duration::from_secs(5);
+/// The time that callers wait for a search before they try the previous host again.
+const SWITCH_WAIT: Duration = Duration::from_millis(300);
+
+/// The hosts of a database.
+#[derive(Debug)]
+pub(crate) struct Hosts {
+    /// Parsed anew for each search, so that renewed certificates are read.
+    settings: Settings,
+    count: usize,
+    /// The host that the first search starts with.
+    first: usize,
+    pub(crate) has_schema: bool,
+    pool: PgPoolOptions,
+    state: watch::Sender<State>,
+    pub(crate) liveness: Liveness,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    current: Option<Arc<Endpoint>>,
+    searching_since: Option<Instant>,
+    is_closed: bool,
+}
+
+impl State {
+    fn usable(&self) -> Option<Arc<Endpoint>> {
+        self.current.clone().filter(|endpoint| !endpoint.is_outdated())
+    }
+}
+
+/// Ends a search, also when its task is cancelled with its runtime.
+struct Search(Arc<Hosts>);
+
+impl Drop for Search {
+    fn drop(&mut self) {
+        self.0.state.send_modify(|state| state.searching_since = None);
+    }
+}
+
+impl Hosts {
+    /// # Errors
+    /// [`Error::Refused`] for settings that cannot be used.
+    pub(crate) fn new(settings: &Settings, pool: PgPoolOptions) -> Result<Arc<Self>, Error> {
+        let address = Address::parse(settings)?;
+        let count = address.hosts.len();
+        Ok(Arc::new(Self {
+            settings: settings.clone(),
+            count,
+            first: if address.shuffle { rand::random_range(0..count) } else { 0 },
+            has_schema: address.schema.is_some(),
+            pool,
+            state: watch::Sender::default(),
+            liveness: Liveness::default(),
+        }))
+    }
+
+    /// Reads the certificate files again after a failure to connect, in case they were renewed.
+    pub(crate) fn reload(&self, endpoint: &Endpoint) {
+        match Address::parse(&self.settings) {
+            Ok(address) => endpoint.pool.set_connect_options(endpoint.profile.options(&address)),
+            Err(error) => tracing::warn!(%error, "failed to reload the database's connection settings"),
+        }
+    }
+
+    /// The host to use now.
+    ///
+    /// # Errors
+    /// No host is usable. The caller that started the search gets the cause.
+    pub(crate) async fn endpoint(self: &Arc<Self>) -> Result<Arc<Endpoint>, sqlx::Error> {
+        let (usable, searching_since) = {
+            let state = self.state.borrow();
+            if state.is_closed {
+                return Err(sqlx::Error::PoolClosed);
+            }
+            (state.usable(), state.searching_since)
+        };
+        match (usable, searching_since) {
+            (Some(endpoint), None) => return Ok(endpoint),
+            (Some(_), Some(since)) => {
+                let deadline = since + self.liveness.allow(SWITCH_WAIT);
+                // After the deadline, the previous host is still the best guess.
+                let _ = timeout_at(deadline.into(), self.search_ended()).await;
+            }
+            (None, _) => match self.start_search() {
+                Some(search) => search.await.map_err(|_| sqlx::Error::WorkerCrashed)??,
+                None => self.search_ended().await,
+            },
+        }
+        self.state.borrow().usable().ok_or(sqlx::Error::PoolTimedOut)
+    }
+
+    /// Looks for a better host in the background, if the URL names several.
+    pub(crate) fn fail_over(self: &Arc<Self>) {
+        if self.count > 1 {
+            self.start_search();
+        }
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.state.borrow().is_closed
+    }
+
+    /// Closes all connections, and waits for those in use.
+    pub(crate) async fn close(&self) {
+        self.state.send_modify(|state| state.is_closed = true);
+        let current = self.state.borrow().current.clone();
+        if let Some(endpoint) = current {
+            endpoint.pool.close().await;
+        }
+    }
+
+    async fn search_ended(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.state.subscribe().wait_for(|state| state.searching_since.is_none()).await;
+    }
+
+    /// `None` while another search runs.
+    fn start_search(self: &Arc<Self>) -> Option<JoinHandle<Result<(), sqlx::Error>>> {
+        let is_started = self.state.send_if_modified(|state| {
+            let is_idle = state.searching_since.is_none();
+            state.searching_since.get_or_insert_with(Instant::now);
+            is_idle
+        });
+        let search = is_started.then(|| Search(Arc::clone(self)))?;
+        Some(tokio::spawn(async move {
+            let address = Address::parse(&search.0.settings).map_err(io::Error::other)?;
+            let address = Arc::new(address);
+            let found = search.0.inspect_all(&address).await?;
+            search.0.adopt(&address, found);
+            Ok(())
+        }))
+    }
+
+    /// The first writable host, or else a read-only one, or else the error of the first host.
+    async fn inspect_all(&self, address: &Arc<Address>) -> Result<Inspection, sqlx::Error> {
+        // PostgreSQL has one primary, and a former one that comes back writable must not win over it. Any node of
+        // CockroachDB will do, and the one that failed may be cut off from the others.
+        let first = self.state.borrow().current.as_ref().map_or(self.first, |endpoint| {
+            endpoint.profile.host + usize::from(endpoint.profile.flavor == Flavor::Cockroach)
+        });
+        let count = self.count;
+        let mut inspections = JoinSet::new();
+        for (host, turn) in (first..first + count).map(|host| host % count).zip(0..) {
+            let address = Arc::clone(address);
+            inspections.spawn(async move {
+                sleep(STAGGER * turn).await;
+                let inspected = timeout(INSPECTION, endpoint::inspect(&address, host)).await;
+                (turn, inspected.unwrap_or_else(|_| Err(io::Error::from(io::ErrorKind::TimedOut).into())))
+            });
+        }
+        let mut others = Vec::new();
+        while let Some(Ok((turn, inspected))) = inspections.join_next().await {
+            match inspected {
+                Ok(found) if found.is_writable => return Ok(found),
+                other => others.push((turn, other)),
+            }
+        }
+        let best = others.into_iter().min_by_key(|(turn, inspected)| (inspected.is_err(), *turn));
+        best.map_or(Err(sqlx::Error::WorkerCrashed), |(_, inspected)| inspected)
+    }
+
+    fn adopt(&self, address: &Address, Inspection { profile, round_trip, .. }: Inspection) {
+        self.liveness.set_round_trip(round_trip);
+        self.state.send_modify(|state| {
+            if state.is_closed || state.usable().is_some_and(|endpoint| endpoint.profile == profile) {
+                return;
+            }
+            let options = &address.hosts[profile.host];
+            if profile.is_pooled || self.count > 1 {
+                let (host, port) = (options.get_host(), options.get_port());
+                tracing::info!(host, port, pooler = profile.is_pooled, "database host selected");
+            }
+            let endpoint = Endpoint::open(address, profile, self.pool.clone());
+            // The previous pool closes with its last loan.
+            state.current = Some(Arc::new(endpoint));
+        });
+    }
+}
