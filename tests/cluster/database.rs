@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use http::Method;
-use keyraft_harness::{Nodes, Person, Weather};
+use keyraft_harness::{Nodes, Person, Weather, skip};
 use serde_json::json;
 
 use super::data::{followed, row};
@@ -128,6 +128,10 @@ async fn a_database_that_fails_one_node_takes_no_writes_or_is_an_older_one_signs
         signed_in(&shop, place, &alice).await?;
     }
     away_for_one(&nodes, &shop, &alice).await?;
+    if nodes.database().is_cockroach() {
+        skip("a read-only or restored database is set up with commands of PostgreSQL");
+        return Ok(());
+    }
     read_only(&nodes, &shop, &alice, &realm.path("/users")).await?;
     tokio::time::sleep(Duration::from_millis(500)).await;
     put_back(&nodes, &shop, &alice).await

@@ -16,6 +16,7 @@ mod crush;
 mod data;
 mod database;
 mod eligibility;
+mod failover;
 mod faults;
 mod first_start;
 mod flows;

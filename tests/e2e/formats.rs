@@ -26,6 +26,10 @@ async fn stored_formats_open_from_the_database_alone_after_the_disk_is_lost() ->
 }
 
 async fn open_every_format(disk: Disk) -> Result<()> {
+    if std::env::var("KEYRAFT_TEST_DB").is_ok_and(|kind| kind == "crdb") {
+        keyraft_harness::skip("the fixtures are dumps of PostgreSQL");
+        return Ok(());
+    }
     for format in fixture::formats()? {
         let name = format.display();
         let fixture = Fixture::open(&format, disk).await.with_context(|| format!("opening {name}"))?;

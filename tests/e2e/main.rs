@@ -64,6 +64,7 @@ mod original;
 mod outage;
 mod outbound;
 mod password_blacklist;
+mod pgbouncer;
 mod policy;
 mod possession;
 mod protection;

@@ -42,6 +42,17 @@ impl House {
         Ok(Some(Self { keyraft, proxy, _database: database }))
     }
 
+    /// The status of the database in the health endpoint.
+    async fn database_health(&self) -> Result<String> {
+        let (_, data) = self.keyraft.inside().context("a server of the test's own")?;
+        let address = std::fs::read_to_string(data.join("health.address"))?;
+        let health: Value =
+            self.keyraft.http().get(format!("http://{address}/health")).send().await?.json().await?;
+        let checks = health["checks"].as_array().context("health has checks")?;
+        let check = checks.iter().find(|check| check["name"].to_string().contains("database"));
+        Ok(check.and_then(|check| check["status"].as_str()).context("no database check")?.to_owned())
+    }
+
     /// Threads and open files of the server.
     fn footprint(&self) -> Result<(usize, usize)> {
         let (id, _) = self.keyraft.inside().context("a server of the test's own")?;
@@ -254,5 +265,44 @@ async fn an_address_that_signs_nobody_in_any_more_does_not_without_the_database(
 
     assert_eq!(shop.token(&form("alice")).await?.status, 200);
     assert_eq!(shop.token(&form("a@example.com")).await?.status, 503);
+    Ok(())
+}
+
+#[tokio::test]
+async fn cockroach_outages_lose_no_event_and_do_not_stop_a_restart() -> Result<()> {
+    let Some(house) = House::open().await? else { return Ok(()) };
+    let realm = house.keyraft.realm("ranges", json!({ "eventsEnabled": true })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let password = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
+    let tokens = shop.token(&password).await?;
+    let outages =
+        [Weather::Refusing("XXUUU"), Weather::Refusing("XXC02"), Weather::Stalled, Weather::Draining];
+
+    for (round, weather) in outages.into_iter().enumerate() {
+        let token = house.keyraft.token().await?;
+        assert_eq!(shop.token(&password).await?.status, 200);
+        house.proxy.set(weather);
+        for (what, status, _, took) in ask(&house, &shop, &token, round).await? {
+            assert!(status == 503 && took < IN_TIME, "{what}: {status} after {took:?} ({weather:?})");
+        }
+        assert_eq!(house.database_health().await?, "DOWN", "{weather:?}");
+        assert_eq!(shop.token(&password).await?.status, 200, "{weather:?}");
+
+        house.proxy.set(Weather::Clear);
+        let (began, logins) = (Instant::now(), realm.path(&format!("/events?type=LOGIN&user={}", alice.id)));
+        while house.database_health().await? != "UP"
+            || house.keyraft.read(&logins).await.ok().and_then(|all| all.as_array().map(Vec::len))
+                != Some(3 + 2 * round)
+        {
+            ensure!(began.elapsed() < Duration::from_secs(30), "{weather:?}: {}", house.keyraft.log());
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    for weather in [Weather::Refusing("XXUUU"), Weather::Stalled] {
+        house.proxy.set(weather);
+        house.keyraft.crash().await?;
+        assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 200, "{weather:?}");
+    }
     Ok(())
 }

@@ -1,35 +1,52 @@
-//! A database of a server's own on the PostgreSQL that `KEYRAFT_TEST_PG_URL` names, by `psql`.
+//! A database of a server's own, created with `psql` on the PostgreSQL or `CockroachDB` that the environment names.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
+use std::sync::LazyLock;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, anyhow, bail};
+use tokio::runtime::{Builder, Runtime};
 use url::Url;
 use uuid::Uuid;
 
-use crate::fault_proxy::{FaultProxy, Upstream};
-use crate::tools::find_program;
+use crate::child::Child;
+use crate::fault_proxy::{FaultProxy, Upstream, Weather};
+use crate::pgbouncer::PgBouncer;
+use crate::tools::postgres_program;
 
 /// A database that goes away with the value.
 #[derive(Debug)]
 pub struct Database {
     server: Url,
     name: String,
+    is_cockroach: bool,
+    relay: Option<Relay>,
+}
+
+/// Something between Keyraft and its database.
+#[derive(Debug)]
+enum Relay {
+    Pooler(PgBouncer),
+    Proxy(FaultProxy),
 }
 
 impl Database {
-    /// Makes one when `KEYRAFT_TEST_DB` is `pg`; `None` otherwise.
+    /// Makes one of the kind that `KEYRAFT_TEST_DB` names; `None` for SQLite, where it is absent.
     ///
     /// # Errors
     /// No server is named, or it refuses.
     pub fn of_this_test() -> Result<Option<Self>> {
-        if std::env::var("KEYRAFT_TEST_DB").is_ok_and(|kind| kind != "pg") {
-            bail!("KEYRAFT_TEST_DB may be `pg` or absent");
-        }
-        if std::env::var_os("KEYRAFT_TEST_DB").is_none() {
-            return Ok(None);
-        }
-        Self::on_postgres()?.context("KEYRAFT_TEST_PG_URL is not set").map(Some)
+        let Ok(kind) = std::env::var("KEYRAFT_TEST_DB") else { return Ok(None) };
+        let postgres = || Self::on_postgres()?.context("KEYRAFT_TEST_PG_URL is not set");
+        let database = match kind.as_str() {
+            "pg" => postgres(),
+            "pgbouncer-session" => postgres()?.behind_pgbouncer("session"),
+            "pgbouncer-transaction" => postgres()?.behind_pgbouncer("transaction"),
+            "crdb-proxy" => postgres()?.behind_proxy(Weather::Cockroach),
+            "crdb" => Self::create(&std::env::var("KEYRAFT_TEST_CRDB_URL")?, true),
+            _ => bail!("KEYRAFT_TEST_DB={kind} is unknown; docs/testing.md lists the values"),
+        };
+        database.map(Some)
     }
 
     /// Makes one on PostgreSQL whatever the other tests use; `None` where no server is named.
@@ -37,18 +54,61 @@ impl Database {
     /// # Errors
     /// The server refuses.
     pub fn on_postgres() -> Result<Option<Self>> {
-        let Ok(server) = std::env::var("KEYRAFT_TEST_PG_URL") else { return Ok(None) };
-        let server = Url::parse(&server)?;
-        let name = format!("e2e_{}", Uuid::new_v4().simple());
-        psql(&server, &format!("CREATE DATABASE {name}"))?;
-        Ok(Some(Self { server, name }))
+        std::env::var("KEYRAFT_TEST_PG_URL").ok().map(|server| Self::create(&server, false)).transpose()
     }
 
-    /// Its address.
+    fn create(server: &str, is_cockroach: bool) -> Result<Self> {
+        let server = Url::parse(server)?;
+        let name = format!("e2e_{}", Uuid::new_v4().simple());
+        psql(&server, &format!("CREATE DATABASE {name}"))?;
+        Ok(Self { server, name, is_cockroach, relay: None })
+    }
+
+    /// Makes [`Database::url`] lead through a `PgBouncer` in `session` or `transaction` mode.
+    ///
+    /// # Errors
+    /// It does not start.
+    pub fn behind_pgbouncer(mut self, mode: &str) -> Result<Self> {
+        self.relay = Some(Relay::Pooler(PgBouncer::start(&self.server, mode)?));
+        Ok(self)
+    }
+
+    fn behind_proxy(mut self, weather: Weather) -> Result<Self> {
+        // A reused server outlives the runtime of the test that started it.
+        static RUNTIME: LazyLock<std::io::Result<Runtime>> =
+            LazyLock::new(|| Builder::new_multi_thread().worker_threads(1).enable_all().build());
+        let runtime = RUNTIME.as_ref().map_err(|error| anyhow!("no runtime for the proxy: {error}"))?;
+        let upstream = self.upstream();
+        let started = std::thread::spawn(move || runtime.block_on(FaultProxy::start(upstream))).join();
+        let proxy = started.map_err(|_| anyhow!("the proxy panicked"))??;
+        proxy.set(weather);
+        self.relay = Some(Relay::Proxy(proxy));
+        Ok(self)
+    }
+
+    /// Whether it is on a real `CockroachDB`, which has no template databases and reads no dump of PostgreSQL.
+    pub fn is_cockroach(&self) -> bool {
+        self.is_cockroach
+    }
+
+    /// The URL for Keyraft.
     pub fn url(&self) -> String {
+        match &self.relay {
+            None => self.direct_url().into(),
+            Some(Relay::Pooler(pooler)) => self.url_at(pooler.port),
+            Some(Relay::Proxy(proxy)) => self.url_through(proxy),
+        }
+    }
+
+    fn direct_url(&self) -> Url {
         let mut url = self.server.clone();
         url.set_path(&self.name);
-        url.into()
+        url
+    }
+
+    /// The process of its `PgBouncer`, if it has one.
+    pub(crate) fn pooler(&self) -> Option<&Child> {
+        if let Some(Relay::Pooler(pooler)) = &self.relay { Some(&pooler.child) } else { None }
     }
 
     /// The rows that a query finds, their columns separated by `|`.
@@ -56,7 +116,7 @@ impl Database {
     /// # Errors
     /// The server refuses.
     pub fn rows(&self, query: &str) -> Result<Vec<String>> {
-        let said = psql(&Url::parse(&self.url())?, query)?;
+        let said = psql(&self.direct_url(), query)?;
         Ok(said.lines().map(str::to_owned).collect())
     }
 
@@ -65,10 +125,10 @@ impl Database {
     /// # Errors
     /// `psql` is missing, or a statement fails.
     pub fn restore(&self, dump: &Path) -> Result<()> {
-        let done = Command::new(program()?)
+        let done = Command::new(postgres_program("psql")?)
             .args(["--no-psqlrc", "--quiet", "--single-transaction", "--set", "ON_ERROR_STOP=1", "--file"])
             .arg(dump)
-            .arg(self.url())
+            .arg(self.direct_url().as_str())
             .output()?;
         if !done.status.success() {
             bail!("restoring {}: {}", dump.display(), String::from_utf8_lossy(&done.stderr));
@@ -106,7 +166,8 @@ impl Database {
 
     /// The command that drops it.
     pub(crate) fn drop_command(&self) -> Result<Command> {
-        psql_command(&self.server, &format!("DROP DATABASE {} WITH (FORCE)", self.name))
+        let option = if self.is_cockroach { "CASCADE" } else { "WITH (FORCE)" };
+        psql_command(&self.server, &format!("DROP DATABASE {} {option}", self.name))
     }
 
     /// Where the server is.
@@ -117,9 +178,13 @@ impl Database {
 
     /// Its address behind a proxy.
     pub fn url_through(&self, proxy: &FaultProxy) -> String {
+        self.url_at(proxy.port())
+    }
+
+    fn url_at(&self, port: u16) -> String {
         let user = Some(self.server.username()).filter(|user| !user.is_empty()).unwrap_or("postgres");
         let password = self.server.password().map(|password| format!(":{password}")).unwrap_or_default();
-        let (port, name) = (proxy.port(), &self.name);
+        let name = &self.name;
         format!("postgres://{user}{password}@127.0.0.1:{port}/{name}?sslmode=disable")
     }
 }
@@ -132,7 +197,7 @@ impl Drop for Database {
 }
 
 fn psql_command(server: &Url, statement: &str) -> Result<Command> {
-    let mut command = Command::new(program()?);
+    let mut command = Command::new(postgres_program("psql")?);
     command.args(["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--command", statement]);
     command.arg(server.as_str());
     Ok(command)
@@ -144,11 +209,4 @@ fn psql(server: &Url, statement: &str) -> Result<String> {
         bail!("{statement}: {}", String::from_utf8_lossy(&said.stderr));
     }
     Ok(String::from_utf8(said.stdout)?)
-}
-
-fn program() -> Result<PathBuf> {
-    let debian = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-    let mut versions =
-        debian.map(|version| version.path().join("bin/psql")).filter(|path| Path::is_file(path));
-    find_program("psql").or_else(|| versions.next()).context("psql is missing (on Debian: postgresql-client)")
 }

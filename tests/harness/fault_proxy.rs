@@ -3,6 +3,10 @@
 //! It knows just enough of the wire protocol (PostgreSQL documentation, chapter "Frontend/Backend Protocol") to
 //! tell statements and COMMIT apart: a typed message is a letter, its length, its body. It speaks no TLS.
 
+// The path also holds where the store's tests include this file.
+#[path = "fault_proxy/cockroach.rs"]
+mod cockroach;
+
 use std::{
     collections::VecDeque,
     io,
@@ -16,8 +20,10 @@ use tokio::{
     net::{TcpListener, TcpStream, UnixStream},
     sync::watch,
     task::{AbortHandle, JoinHandle},
-    time::sleep,
+    time::{Instant, sleep, sleep_until},
 };
+
+use self::cockroach::{Session, Verdict};
 
 /// Where the database is.
 #[derive(Clone, Debug)]
@@ -37,8 +43,22 @@ pub enum Weather {
     Silent,
     /// Connections are reset, new ones as well.
     Broken,
-    /// Each answer takes this long.
+    /// Each round trip takes this much longer, including that of connecting.
     Slow(Duration),
+    /// Every statement that needs a table fails with this SQLSTATE, as for an unavailable range of `CockroachDB`.
+    Refusing(&'static str),
+    /// Every statement that needs a table hangs, while connecting, `BEGIN` and `SELECT 1` work.
+    Stalled,
+    /// Connections end with "admin shutdown" at their next message, and so do new ones.
+    Draining,
+    /// A healthy `CockroachDB`: it gives that name, asks for retries, drains nodes and locks the schema of its tables.
+    Cockroach,
+}
+
+impl Weather {
+    fn latency(self) -> Duration {
+        if let Self::Slow(latency) = self { latency } else { Duration::ZERO }
+    }
 }
 
 /// The weather, and which connections are beyond it.
@@ -191,6 +211,22 @@ impl Message {
         self.kind == b'Q' && self.bytes[5..].starts_with(b"COMMIT")
     }
 
+    fn query(text: &str) -> Self {
+        let length = u32::try_from(text.len() + 5).unwrap_or(u32::MAX);
+        Self { kind: b'Q', bytes: [b"Q", &length.to_be_bytes()[..], text.as_bytes(), b"\0"].concat() }
+    }
+
+    /// The SQL of a Query or Parse message; empty for others.
+    fn text(&self) -> String {
+        let mut fields = self.bytes.get(5..).unwrap_or_default().split(|byte| *byte == 0);
+        let text = match self.kind {
+            b'Q' => fields.next(),
+            b'P' => fields.nth(1),
+            _ => None,
+        };
+        String::from_utf8_lossy(text.unwrap_or_default()).into_owned()
+    }
+
     /// Bind is what runs a prepared statement, once each time.
     fn is_statement(&self) -> bool {
         self.kind == b'B'
@@ -244,36 +280,68 @@ async fn pass(shared: &Shared, client: &mut TcpStream, server: &mut Box<dyn Stre
     let mut sky = shared.sky.subscribe();
     let era = sky.borrow().era;
     let (mut asked, mut answer) = (Vec::new(), vec![0; 16 * 1_024]);
-    let mut is_first = true;
+    // Parts of answers that are under way, each with its time of arrival. An empty part is the end.
+    let mut delayed: VecDeque<(Instant, Vec<u8>)> = VecDeque::new();
+    let (mut session, mut is_first, mut is_open) = (Session::default(), true, true);
+    let handshake = sky.borrow().weather.latency();
+    sleep(handshake).await;
     loop {
         fair(&mut sky, era).await;
+        let arrival = delayed.front().map(|(arrival, _)| *arrival);
         tokio::select! {
             read = client.read_buf(&mut asked) => {
                 fair(&mut sky, era).await;
                 if read? == 0 {
                     return Ok(());
                 }
-                while let Some(message) = Message::take(&mut asked, is_first) {
+                while let Some(mut message) = Message::take(&mut asked, is_first) {
                     is_first = false;
-                    match shared.due(&message) {
+                    let weather = sky.borrow().weather;
+                    let fault = match session.judge(weather, &mut message) {
+                        Verdict::Forward => shared.due(&message),
+                        Verdict::Refuse(code) => Some(Fault::Refuse(code)),
+                        Verdict::Disconnect(code) => return client.write_all(&error("FATAL", code)).await,
+                        Verdict::Hold => {
+                            hold(&mut sky, client, &mut asked).await?;
+                            None
+                        }
+                    };
+                    match fault {
                         Some(fault) => strike(fault, message, client, server, &mut asked).await?,
                         None => server.write_all(&message.bytes).await?,
                     }
                 }
             }
-            read = server.read(&mut answer) => {
+            read = server.read(&mut answer), if is_open => {
+                let (read, latency) = (read?, sky.borrow().weather.latency());
+                is_open = read > 0;
+                if latency.is_zero() && delayed.is_empty() && is_open {
+                    fair(&mut sky, era).await;
+                    client.write_all(&answer[..read]).await?;
+                } else {
+                    delayed.push_back((Instant::now() + latency, answer[..read].to_vec()));
+                }
+            }
+            () = sleep_until(arrival.unwrap_or_else(Instant::now)), if arrival.is_some() => {
                 fair(&mut sky, era).await;
-                let weather = sky.borrow().weather;
-                if let Weather::Slow(pause) = weather {
-                    sleep(pause).await;
+                match delayed.pop_front() {
+                    Some((_, part)) if !part.is_empty() => client.write_all(&part).await?,
+                    _ => return Ok(()),
                 }
-                let read = read?;
-                if read == 0 {
-                    return Ok(());
-                }
-                client.write_all(&answer[..read]).await?;
             }
         }
+    }
+}
+
+/// Waits until statements are no longer stalled; an error if the client leaves first.
+async fn hold(sky: &mut watch::Receiver<Sky>, client: &mut TcpStream, asked: &mut Vec<u8>) -> io::Result<()> {
+    let left = async {
+        while client.read_buf(asked).await? > 0 {}
+        Err(io::ErrorKind::UnexpectedEof.into())
+    };
+    tokio::select! {
+        _ = sky.wait_for(|sky| sky.weather != Weather::Stalled) => Ok(()),
+        left = left => left,
     }
 }
 
@@ -313,9 +381,9 @@ async fn strike(
         Fault::Refuse(code) => {
             let is_commit = message.is_commit();
             if is_commit {
-                server.write_all(b"Q\0\0\0\x0dROLLBACK\0").await?;
+                server.write_all(&Message::query("ROLLBACK").bytes).await?;
                 until_ready(server).await?;
-            } else {
+            } else if message.kind != b'Q' {
                 rest(client, asked).await?;
             }
             client.write_all(&refusal(code, if is_commit { b'I' } else { b'E' })).await
@@ -357,11 +425,14 @@ async fn until_ready(server: &mut Box<dyn Stream>) -> io::Result<()> {
 
 /// An error response and the transaction's state: `E` in a failed one, `I` outside any.
 fn refusal(code: &str, state: u8) -> Vec<u8> {
-    let fields = format!("SERROR\0VERROR\0C{code}\0Mrefused on demand\0\0");
+    [error("ERROR", code), vec![b'Z', 0, 0, 0, 5, state]].concat()
+}
+
+fn error(severity: &str, code: &str) -> Vec<u8> {
+    let fields = format!("S{severity}\0V{severity}\0C{code}\0Mrefused on demand\0\0");
     let length = u32::try_from(fields.len() + 4).unwrap_or(u32::MAX);
     let mut bytes = vec![b'E'];
     bytes.extend(length.to_be_bytes());
     bytes.extend(fields.as_bytes());
-    bytes.extend([b'Z', 0, 0, 0, 5, state]);
     bytes
 }

@@ -5,12 +5,14 @@ use std::sync::{Mutex, PoisonError};
 
 use anyhow::Result;
 
+use crate::database::Database;
 use crate::keyraft::Process;
 
 static IDLE: Mutex<Vec<Idle>> = Mutex::new(Vec::new());
 
-/// Waits for the end of its input, then stops the server, removes its folder and runs the remaining arguments.
-const CLEAN_UP: &str = r#"read -r _; kill -KILL "$1"; rm -rf "$2"; shift 2; "$@""#;
+/// Waits for the end of its input, then stops each process and removes its folder up to `--`, and runs the rest.
+const CLEAN_UP: &str =
+    r#"read -r _; while [ "$1" != -- ]; do kill -KILL "$1"; rm -rf "$2"; shift 2; done; shift; "$@""#;
 
 struct Idle {
     process: Process,
@@ -31,7 +33,11 @@ pub(crate) fn take() -> Option<(Process, String)> {
 /// Keeps a server for another test. On an error the server is stopped.
 pub(crate) fn put(process: Process, url: String) -> Result<()> {
     let mut shell = Command::new("sh");
-    shell.args(["-c", CLEAN_UP, "sh", &process.child.id().to_string()]).arg(process.child.path());
+    shell.args(["-c", CLEAN_UP, "sh"]);
+    for child in [&process.child].into_iter().chain(process.database.as_ref().and_then(Database::pooler)) {
+        shell.arg(child.id().to_string()).arg(child.path());
+    }
+    shell.arg("--");
     if let Some(database) = &process.database {
         let drop = database.drop_command()?;
         shell.arg(drop.get_program()).args(drop.get_args());

@@ -36,6 +36,16 @@ pub fn find_program(name: &str) -> Option<PathBuf> {
     found.or_else(|| Some(Path::new("/usr/sbin").join(name)).filter(|file| file.is_file()))
 }
 
+/// One of PostgreSQL's programs, from the `PATH` or from where Debian installs them.
+pub(crate) fn postgres_program(name: &str) -> Result<PathBuf> {
+    let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
+    let newest =
+        versions.map(|version| version.path().join("bin").join(name)).filter(|path| path.is_file()).max();
+    newest
+        .or_else(|| find_program(name))
+        .with_context(|| format!("{name} is missing (on Debian: postgresql)"))
+}
+
 /// Fetches the npm packages that `source` (a folder with `package.json` and `package-lock.json`) pins.
 ///
 /// Returns the folder that holds `node_modules`; nothing is fetched when the lockfile is the one fetched last.

@@ -23,6 +23,11 @@ const POSTGRES: Need = Need {
     packages: &["postgresql"],
     is_there: || postgres_binaries().is_some(),
 };
+const PGBOUNCER: Need = Need {
+    what: "pgbouncer",
+    packages: &["pgbouncer"],
+    is_there: || program("pgbouncer") || Path::new("/usr/sbin/pgbouncer").exists(),
+};
 const CHROMIUM: Need = Need {
     what: "chromium and chromedriver",
     packages: &["chromium", "chromium-driver"],
@@ -69,6 +74,11 @@ fn postgres_binaries() -> Option<PathBuf> {
     folders.into_iter().find(|folder| folder.join("initdb").exists() && folder.join("postgres").exists())
 }
 
+/// The connection pooler.
+pub(crate) fn pgbouncer() -> Result<(), String> {
+    PGBOUNCER.bring()
+}
+
 /// A browser and its driver.
 pub(crate) fn chromium() -> Result<(), String> {
     CHROMIUM.bring()
@@ -111,7 +121,8 @@ pub(crate) fn is_ci() -> bool {
 
 /// The one command that brings what is still missing.
 pub(crate) fn remedy() -> Option<String> {
-    let missing = [POSTGRES, CHROMIUM, NODE, APACHE, PYTHON].into_iter().filter(|need| !(need.is_there)());
+    let missing =
+        [POSTGRES, PGBOUNCER, CHROMIUM, NODE, APACHE, PYTHON].into_iter().filter(|need| !(need.is_there)());
     let packages: Vec<&str> = missing.flat_map(|need| need.packages).copied().collect();
     (!packages.is_empty()).then(|| format!("apt-get install --no-install-recommends {}", packages.join(" ")))
 }

@@ -1,7 +1,7 @@
 //! `cargo xtask test`: runs the test suites, those that fail fastest first.
 //!
 //! The summary names everything that was left out. A suite that lacks a prerequisite is left out, and in CI (`CI` is set)
-//! it fails. The store is also tested on a real CockroachDB when `KEYRAFT_TEST_CRDB_URL` names one.
+//! it fails. The store, e2e and cluster suites also run on a real CockroachDB when `KEYRAFT_TEST_CRDB_URL` names one.
 
 use std::{num::NonZero, process::Command, time::Instant};
 
@@ -24,7 +24,9 @@ const CLUSTERS_PER_CORE: usize = 2;
 /// More tests at once would exhaust the connections of the PostgreSQL that they share.
 const MAX_TESTS_AT_ONCE: usize = 8;
 /// The modules of the cluster suite that saturate the machine or assert on timing. Their tests run one at a time.
-const EXCLUSIVE: [&str; 6] = ["crush::", "faults::", "load::", "login::", "races::", "wires::"];
+const EXCLUSIVE: [&str; 7] = ["crush::", "failover::", "faults::", "load::", "login::", "races::", "wires::"];
+/// The values of `KEYRAFT_TEST_DB` with which the e2e suite runs only under `--full`.
+const RELAYS: [&str; 3] = ["pgbouncer-session", "pgbouncer-transaction", "crdb-proxy"];
 /// The test targets that the unit suite runs besides libraries and binaries. A name selects it in every package.
 const CRATE_TARGETS: [&str; 2] = ["integration", "features"];
 
@@ -175,7 +177,7 @@ fn run_suite(suite: Suite, full: bool) -> Result<Outcome> {
             let mut command = parallel(["--test", "e2e"], TESTS_PER_CORE);
             slow_tests(&mut outcome, &mut command, full, "creating a realm with each field null in turn");
             count(&mut outcome, &mut command)?;
-            on_postgres(&mut outcome)?;
+            on_servers(&mut outcome, full)?;
         }
         Suite::Cluster => cluster(&mut outcome)?,
         Suite::Parity => {
@@ -239,12 +241,27 @@ impl Server {
     }
 }
 
-/// The e2e suite once more, each server with a database of its own on PostgreSQL.
-fn on_postgres(outcome: &mut Outcome) -> Result<()> {
+/// The database servers to test on, as values of `KEYRAFT_TEST_DB`.
+fn databases() -> Vec<&'static str> {
+    ["pg"].into_iter().chain(std::env::var_os("KEYRAFT_TEST_CRDB_URL").map(|_| "crdb")).collect()
+}
+
+/// The e2e suite again on each database server, and with `full` through each of the [`RELAYS`].
+fn on_servers(outcome: &mut Outcome, full: bool) -> Result<()> {
     let Some(server) = Server::find(outcome, "e2e")? else { return Ok(()) };
-    let mut command = parallel(["--test", "e2e"], TESTS_PER_CORE);
-    command.env("KEYRAFT_TEST_DB", "pg").env("KEYRAFT_TEST_PG_URL", server.url());
-    count(outcome, &mut command)
+    let has_pooler = outcome.needs(needs::pgbouncer());
+    let mut kinds = databases();
+    if full {
+        kinds.extend(RELAYS.into_iter().filter(|kind| has_pooler || !kind.starts_with("pgbouncer")));
+    } else {
+        let what = "the whole suite through PgBouncer and the CockroachDB proxy";
+        outcome.left_out.push(format!("{what}: slow; `cargo xtask test --full` runs it"));
+    }
+    for kind in kinds {
+        let mut command = parallel(["--test", "e2e"], TESTS_PER_CORE);
+        count(outcome, command.env("KEYRAFT_TEST_DB", kind).env("KEYRAFT_TEST_PG_URL", server.url()))?;
+    }
+    Ok(())
 }
 
 /// The same answers from three nodes, each asked in its turn: as many must pass as at one.
@@ -269,12 +286,14 @@ fn cluster(outcome: &mut Outcome) -> Result<()> {
     // One row has a browser.
     outcome.needs(needs::chromium());
     let target = ["--test", "cluster", "--", "--nocapture"];
-    let mut together = parallel(target, CLUSTERS_PER_CORE);
-    together.args(EXCLUSIVE.into_iter().flat_map(|module| ["--skip", module]));
-    let mut alone = test(target);
-    alone.arg("--test-threads=1").args(EXCLUSIVE);
-    for mut command in [together, alone] {
-        count(outcome, command.env("KEYRAFT_TEST_DB", "pg").env("KEYRAFT_TEST_PG_URL", server.url()))?;
+    for kind in databases() {
+        let mut together = parallel(target, CLUSTERS_PER_CORE);
+        together.args(EXCLUSIVE.into_iter().flat_map(|module| ["--skip", module]));
+        let mut alone = test(target);
+        alone.arg("--test-threads=1").args(EXCLUSIVE);
+        for mut command in [together, alone] {
+            count(outcome, command.env("KEYRAFT_TEST_DB", kind).env("KEYRAFT_TEST_PG_URL", server.url()))?;
+        }
     }
     Ok(())
 }
@@ -283,7 +302,7 @@ fn cluster(outcome: &mut Outcome) -> Result<()> {
 fn unit(outcome: &mut Outcome) -> Result<()> {
     let postgres = Server::find(outcome, "the store")?;
     if std::env::var_os("KEYRAFT_TEST_CRDB_URL").is_none() {
-        outcome.left_out.push("the store on a real CockroachDB: KEYRAFT_TEST_CRDB_URL is not set".to_owned());
+        outcome.left_out.push("a real CockroachDB: KEYRAFT_TEST_CRDB_URL is not set".to_owned());
     }
     let targets = CRATE_TARGETS.into_iter().flat_map(|name| ["--test", name]);
     let targets = ["--no-fail-fast", "--lib", "--bins"].into_iter().chain(targets);

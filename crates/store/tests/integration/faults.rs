@@ -13,7 +13,10 @@ use std::{
 };
 
 use keyraft_model::{Realm, RealmId, User};
-use keyraft_store::{Db, Error, Isolation, Settings, Tx, UserQuery, data_keys, realms, server_state, users};
+use keyraft_store::{
+    Db, Error, Isolation, Settings, Tx, UserQuery, data_keys, migrate, realms, server_state, users,
+};
+use sqlx::{Connection as _, PgConnection};
 
 use crate::fault_proxy::{Fault, FaultProxy, Point, Upstream, Weather};
 use crate::support;
@@ -91,7 +94,7 @@ impl House {
 }
 
 /// Where a database's address leads, its user and its name.
-fn place(url: &str) -> (Upstream, String, String) {
+pub(crate) fn place(url: &str) -> (Upstream, String, String) {
     let rest = url.strip_prefix("postgres://").or_else(|| url.strip_prefix("postgresql://"));
     let (rest, options) =
         rest.and_then(|rest| rest.split_once('?')).or(rest.map(|rest| (rest, ""))).expect("an address");
@@ -250,7 +253,7 @@ async fn every_code_gets_its_answer() {
         house.proxy.at(Point::Statement(1), Fault::Refuse(code));
         assert!(house.read().await.is_ok(), "{code} is retried");
     }
-    for code in ["25006", "53100", "53200", "57014"] {
+    for code in ["25006", "53100", "53200", "57014", "XXUUU", "XXC02", "58C00"] {
         let before = house.runs.load(Ordering::SeqCst);
         house.proxy.at(Point::Statement(1), Fault::Refuse(code));
         assert!(is_unavailable(&house.add().await), "{code}");
@@ -260,9 +263,11 @@ async fn every_code_gets_its_answer() {
     house.proxy.at(Point::Statement(1), Fault::Refuse("23505"));
     assert!(matches!(house.add().await, Err(Error::Conflict { stale: false, .. })));
     let before = house.names().await.len();
-    house.proxy.at(Point::Commit, Fault::Refuse("40003"));
-    house.add().await.expect("it was not committed, so it is done again");
-    assert_eq!(house.names().await.len(), before + 1);
+    for (code, added) in [("40003", 1), ("XXUUU", 2)] {
+        house.proxy.at(Point::Commit, Fault::Refuse(code));
+        house.add().await.expect("it was not committed, so it is done again");
+        assert_eq!(house.names().await.len(), before + added, "{code}");
+    }
 }
 
 #[tokio::test]
@@ -377,5 +382,113 @@ async fn who_leaves_in_the_middle_leaves_no_transaction_behind() {
         let name = format!("state-{round}");
         assert!(server_state::put(&house.db, &name, "{}", None).await.expect("writes"));
         assert!(server_state::find(&house.direct.db, &name).await.expect("reads").is_some(), "{name}");
+    }
+}
+
+#[tokio::test]
+async fn cockroach_outages_are_unavailable_in_time_and_unhealthy() {
+    let Some(house) = House::open().await else { return };
+    for weather in
+        [Weather::Refusing("XXUUU"), Weather::Refusing("XXC02"), Weather::Stalled, Weather::Draining]
+    {
+        assert!(house.is_whole().await && house.read().await.is_ok());
+        house.proxy.set(weather);
+
+        let began = Instant::now();
+        let (read, write, plan, ping) =
+            tokio::join!(house.read(), house.add(), migrate::plan(&house.db), house.db.ping());
+
+        assert!(began.elapsed() < PATIENCE, "{weather:?}: {:?}", began.elapsed());
+        assert!(is_unavailable(&read) && is_unavailable(&write), "{weather:?}: {read:?} {write:?}");
+        assert!(is_unavailable(&plan) && is_unavailable(&ping), "{weather:?}: {plan:?} {ping:?}");
+        assert!(!house.db.is_healthy(), "{weather:?}");
+        house.proxy.set(Weather::Clear);
+        house.heals_within(Duration::from_secs(10)).await;
+    }
+    assert_eq!(house.names().await, Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn one_hanging_table_is_unavailable_in_time_while_others_are_served() {
+    let Some(house) = House::open().await else { return };
+    let mut other = PgConnection::connect(&house.direct.url).await.expect("connects");
+    sqlx::raw_sql("BEGIN; LOCK TABLE usr").execute(&mut other).await.expect("locks");
+    let served = async {
+        loop {
+            server_state::find(&house.db, "anything").await.expect("reads another table");
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+
+    let began = Instant::now();
+    let read = tokio::select! { read = house.read() => read, () = served => Ok(()) };
+
+    // A probe that got its connection late, on a busy machine, is repeated.
+    assert!(is_unavailable(&read) && began.elapsed() < 4 * PATIENCE, "{read:?} after {:?}", began.elapsed());
+    assert!(!house.db.is_healthy() && !house.db.is_away());
+    other.close().await.expect("closes");
+    house.read().await.expect("reads");
+    assert!(house.db.is_healthy());
+}
+
+#[tokio::test]
+async fn statement_that_waits_for_a_row_lock_is_not_an_outage() {
+    let Some(house) = House::open().await else { return };
+    assert!(house.is_whole().await);
+    let mut other = PgConnection::connect(&house.direct.url).await.expect("connects");
+    let insert = "BEGIN; INSERT INTO server_state (name, ver, doc) VALUES ('held', 1, '{}')";
+    sqlx::raw_sql(insert).execute(&mut other).await.expect("inserts");
+    let release = async {
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        sqlx::raw_sql("ROLLBACK").execute(&mut other).await.expect("rolls back");
+    };
+
+    let (put, ()) = tokio::join!(server_state::put(&house.db, "held", "{}", None), release);
+
+    assert!(put.expect("waits for the lock"));
+}
+
+#[tokio::test]
+async fn read_only_error_replaces_the_connections() {
+    let Some(house) = House::open().await else { return };
+    let (upstream, user, name) = place(&house.direct.url);
+    let mut other = PgConnection::connect(&house.direct.url).await.expect("connects");
+    let mut set = async |value| {
+        let statement = format!("ALTER DATABASE {name} SET default_transaction_read_only = {value}");
+        sqlx::raw_sql(sqlx::AssertSqlSafe(statement)).execute(&mut other).await.expect("alters");
+    };
+    set("on").await;
+    let proxy = FaultProxy::start(upstream).await.expect("listens");
+    let db =
+        support::connect(&format!("postgres://{user}@127.0.0.1:{}/{name}?sslmode=disable", proxy.port()))
+            .await;
+    db.ping().await.expect("a read-only database serves reads");
+    // The connection goes back into the pool in the background.
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    set("off").await;
+
+    assert!(is_unavailable(&server_state::put(&db, "a", "{}", None).await));
+    assert!(server_state::put(&db, "a", "{}", None).await.expect("writes on a new connection"));
+}
+
+#[tokio::test]
+async fn another_host_takes_over_from_one_that_hangs_or_drains() {
+    let Some(house) = House::open().await else { return };
+    let (upstream, user, name) = place(&house.direct.url);
+    let proxies = [&house.proxy, &FaultProxy::start(upstream).await.expect("listens")];
+    let hosts = proxies.map(|proxy| format!("127.0.0.1:{}", proxy.port())).join(",");
+    let settings = Settings::new(format!("postgres://{user}@{hosts}/{name}?sslmode=disable"));
+    let db = Db::open(&settings, Arc::new(support::Marker)).await.expect("opens");
+
+    for (round, weather) in
+        [Weather::Silent, Weather::Silent, Weather::Draining, Weather::Draining].into_iter().enumerate()
+    {
+        proxies[(round + 1) % 2].set(Weather::Clear);
+        proxies[round % 2].set(weather);
+
+        let began = Instant::now();
+        while let Err(error) = db.ping().await {
+            assert!(began.elapsed() < Duration::from_secs(10), "{weather:?}: {error}");
+        }
     }
 }

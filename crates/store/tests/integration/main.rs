@@ -6,6 +6,7 @@ mod catalog;
 mod fault_proxy;
 mod faults;
 mod invitations;
+mod migrations;
 mod plans;
 mod rows;
 mod server;

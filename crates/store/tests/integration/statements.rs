@@ -123,7 +123,7 @@ async fn migrations_run_once_and_a_plan_is_empty_after() {
 }
 
 fn is_of_postgres(name: &str) -> bool {
-    name.contains("BEGIN_PG") || name.contains("VERSION_STATEMENT")
+    name.contains("BEGIN_PG")
 }
 
 #[tokio::test]

@@ -1,0 +1,77 @@
+//! Three nodes over a real PostgreSQL primary and its standby.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use http::Method;
+use keyraft_harness::{Nodes, Replication, Setup};
+use serde_json::json;
+
+use super::{all_stay_signed_in, ran, sign_in_everywhere, skipped};
+
+/// The time after a promotion within which every node must write again.
+const RECOVERY: Duration = Duration::from_secs(10);
+
+/// Takes the primary out of service, promotes the standby, and writes at every node.
+async fn fail_over(url: fn(u16, u16) -> String, lose_primary: fn(&Replication) -> Result<()>) -> Result<()> {
+    let began = Instant::now();
+    let Some(servers) = Replication::start().await? else {
+        skipped();
+        return Ok(());
+    };
+    let (primary, standby) = servers.ports();
+    let setup = Setup::three().with("KEYRAFT_DB_URL", &url(primary, standby));
+    let Some(nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
+        skipped();
+        return Ok(());
+    };
+    let admins = [nodes.server(0)?, nodes.server(1)?, nodes.server(2)?];
+    let users = "/admin/realms/master/users";
+    for (place, admin) in admins.iter().enumerate() {
+        admin.admin(Method::POST, users, Some(json!({ "username": format!("before-{place}") }))).await?;
+    }
+    let tokens = sign_in_everywhere(&nodes).await?;
+
+    lose_primary(&servers)?;
+    servers.promote()?;
+
+    let promoted = Instant::now();
+    for (place, admin) in admins.iter().enumerate() {
+        // A node that has written nothing since must not go on reading from the old primary.
+        while admin.read(&format!("{users}/count")).await.ok() != Some(json!(4 + place)) {
+            ensure!(promoted.elapsed() < RECOVERY, "node {place} reads old data\n{}", nodes.log(place));
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        let user = json!({ "username": format!("after-{place}") });
+        while let Err(error) = admin.admin(Method::POST, users, Some(user.clone())).await {
+            ensure!(error.to_string().contains(": 503"), "node {place}: {error}");
+            ensure!(promoted.elapsed() < RECOVERY, "node {place}: {error}\n{}", nodes.log(place));
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+    let took = promoted.elapsed();
+    for (place, admin) in admins.iter().enumerate() {
+        all_stay_signed_in(&nodes, place, &tokens).await?;
+        ensure!(admin.read(&format!("{users}/count")).await? == 7, "node {place}");
+    }
+    ran(&format!("the standby promoted; all nodes wrote after {} ms", took.as_millis()), began);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_resume_after_the_primary_crashes() -> Result<()> {
+    let url = |primary, standby| {
+        let hosts = format!("127.0.0.1:{standby},127.0.0.1:{primary}");
+        format!("postgres://postgres@{hosts}/postgres?target_session_attrs=read-write")
+    };
+    fail_over(url, Replication::crash_primary).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_resume_when_the_old_primary_stays_up_read_only() -> Result<()> {
+    let url = |primary, standby| {
+        let hosts = format!("127.0.0.1:{primary},127.0.0.1:{standby}");
+        format!("jdbc:postgresql://{hosts}/postgres?user=postgres&targetServerType=primary")
+    };
+    fail_over(url, Replication::fence_primary).await
+}

@@ -1,0 +1,80 @@
+//! Makes PostgreSQL behave as `CockroachDB` is documented to, one client message at a time.
+
+use super::{Message, Weather};
+
+/// In [`Weather::Cockroach`], one in this many commits fails with a serialization error.
+const COMMITS: u32 = 5;
+/// The same for statements outside a transaction.
+const STATEMENTS: u32 = 40;
+/// One in this many transactions finds its node draining.
+const TRANSACTIONS: u32 = 25;
+
+/// The fate of a message.
+pub(super) enum Verdict {
+    Forward,
+    /// It is answered with this SQLSTATE.
+    Refuse(&'static str),
+    /// The same, and the connection ends.
+    Disconnect(&'static str),
+    /// It waits until the weather changes.
+    Hold,
+}
+
+/// The state of one connection.
+#[derive(Default)]
+pub(super) struct Session {
+    is_in_transaction: bool,
+    commits: u32,
+    statements: u32,
+    transactions: u32,
+}
+
+impl Session {
+    /// Decides about a message, and may rewrite it.
+    pub(super) fn judge(&mut self, weather: Weather, message: &mut Message) -> Verdict {
+        let text = message.text();
+        let is_begin = text.starts_with("BEGIN");
+        if text.ends_with("ROLLBACK") || message.is_commit() {
+            self.is_in_transaction = false;
+        } else if is_begin {
+            self.is_in_transaction = true;
+        }
+        let reads_range = message.is_statement()
+            || message.is_commit()
+            || (message.kind == b'Q' && text.contains(" FROM "));
+        match weather {
+            Weather::Refusing(code) if reads_range => Verdict::Refuse(code),
+            Weather::Stalled if reads_range => Verdict::Hold,
+            Weather::Draining => Verdict::Disconnect("57P01"),
+            Weather::Cockroach => {
+                if message.kind == b'Q' && text.contains("version()") {
+                    *message = Message::query(&text.replace("version()", "'CockroachDB CCL v26.1.0'::text"));
+                }
+                let is_due = |count: &mut u32, every| {
+                    *count += 1;
+                    count.is_multiple_of(every)
+                };
+                // A `schema_locked` table is unlocked only for a statement that is alone in a simple query.
+                let changes_schema = ["CREATE INDEX", "CREATE UNIQUE", "DROP INDEX", "ALTER TABLE"]
+                    .iter()
+                    .any(|command| text.contains(command));
+                if changes_schema
+                    && (message.kind == b'P' || text.starts_with("SET") || self.is_in_transaction)
+                {
+                    Verdict::Refuse("57000")
+                } else if is_begin && is_due(&mut self.transactions, TRANSACTIONS) {
+                    Verdict::Disconnect("57P01")
+                } else if (message.is_commit() && is_due(&mut self.commits, COMMITS))
+                    || (message.is_statement()
+                        && !self.is_in_transaction
+                        && is_due(&mut self.statements, STATEMENTS))
+                {
+                    Verdict::Refuse("40001")
+                } else {
+                    Verdict::Forward
+                }
+            }
+            _ => Verdict::Forward,
+        }
+    }
+}
