@@ -317,12 +317,15 @@ impl Core {
     /// [`Error::NotFound`].
     pub async fn delete_broker(&self, view: &RealmView, name: &str) -> Result<(), Error> {
         find(&view.realm, name).ok_or(Error::NotFound("identity provider"))?;
+        // Links go first: after a failure, none may be left for a later provider with the same alias.
+        self.unlink_all(view, name).await?;
         self.change_realm(view, |realm| {
             list_mut(realm, INSTANCES)?.retain(|broker| broker["alias"] != name);
             list_mut(realm, mappers::MAPPERS)?.retain(|mapper| mapper["identityProviderAlias"] != name);
             Ok(())
         })
         .await?;
+        // Those that were added in between.
         self.unlink_all(view, name).await
     }
 }

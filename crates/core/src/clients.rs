@@ -11,7 +11,7 @@ mod set_up;
 
 use keyraft_crypto::random;
 use keyraft_model::{Client, ClientUuid, Rest, RoleId, ScopeId, UnixMs};
-use keyraft_store::{RolesOf, Tx, clients, role_lists, users};
+use keyraft_store::{RolesOf, Tx, clients, dependents::Owner, role_lists, users};
 use serde_json::Value;
 
 pub(crate) use rules::check_imported_urls;
@@ -235,7 +235,9 @@ impl Core {
             return Err(Error::Denied("a role of the client carries more authority than the caller has"));
         }
         let (of, id) = (&realm.realm.id, &view.client.id);
-        let was_there = self.write(async |tx| clients::delete(&tx, of, id).await).await?;
+        let was_there = self
+            .delete_in_batches(of, Owner::Client(id), async |tx| clients::delete(&tx, of, id).await)
+            .await?;
         if !was_there {
             return Err(Error::NotFound("client"));
         }

@@ -65,3 +65,14 @@ impl From<keyraft_store::Error> for Error {
         }
     }
 }
+
+/// The message of an error, followed by those of its causes.
+pub(crate) fn chain(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(cause) = source {
+        text = format!("{text}: {cause}");
+        source = cause.source();
+    }
+    text
+}

@@ -1,7 +1,7 @@
 //! Groups: a tree of them, what their members hold, and who joins a realm's new users to which.
 
 use keyraft_model::{Group, GroupId, Rest};
-use keyraft_store::{Tx, groups, realms};
+use keyraft_store::{Tx, dependents::Owner, groups, realms};
 
 use crate::{
     Core, Error, RealmView, audit,
@@ -134,7 +134,9 @@ impl Core {
     pub async fn delete_group(&self, realm: &RealmView, id: &GroupId, by: &Authority) -> Result<(), Error> {
         may_delete(realm, id, by)?;
         let of = &realm.realm.id;
-        let was_there = self.write(async |tx| groups::delete(&tx, of, id).await).await?;
+        let was_there = self
+            .delete_in_batches(of, Owner::Group(id), async |tx| groups::delete(&tx, of, id).await)
+            .await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("group")) }
     }
 

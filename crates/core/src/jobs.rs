@@ -95,6 +95,14 @@ pub fn own() -> Vec<Job> {
             round: |core| Box::pin(sweep(core)),
         },
         Job {
+            name: "deleted organizations",
+            every: Duration::from_secs(30),
+            hurries: false,
+            round: |core| {
+                Box::pin(async move { Ok(keyraft_store::organizations::sweep(&core.store).await?) })
+            },
+        },
+        Job {
             name: "shortlists",
             every: Duration::from_secs(5),
             hurries: false,
@@ -188,7 +196,13 @@ pub async fn give_back(core: &Core) {
     }
 }
 
+/// Whether a job that has failed this many rounds in a row is logged as a warning: the third, then every thirtieth.
+fn is_warned_of(failures: u64) -> bool {
+    failures % 30 == 3
+}
+
 async fn repeat(core: Core, job: Job) {
+    let mut failures = 0;
     loop {
         tokio::select! {
             () = tokio::time::sleep(job.every) => {}
@@ -200,9 +214,23 @@ async fn repeat(core: Core, job: Job) {
         // One that panics is tried again like one that fails.
         let round = std::panic::AssertUnwindSafe((job.round)(core.clone())).catch_unwind().await;
         let outcome = match round {
-            Ok(Ok(())) => "done",
+            Ok(Ok(())) => {
+                failures = 0;
+                "done"
+            }
             Ok(Err(error)) => {
-                tracing::debug!(job = job.name, %error, "a job was not finished");
+                failures += 1;
+                let error = crate::error::chain(&error);
+                if is_warned_of(failures) {
+                    tracing::warn!(
+                        job = job.name,
+                        failures,
+                        error,
+                        "background job keeps failing; will retry"
+                    );
+                } else {
+                    tracing::debug!(job = job.name, failures, error, "background job failed; will retry");
+                }
                 "failed"
             }
             Err(_) => {
@@ -234,4 +262,14 @@ async fn sweep(core: Core) -> Result<(), Error> {
         }
     }
     outcome
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_job_that_keeps_failing_is_warned_of_but_not_in_every_round() {
+        assert_eq!((1..=70).filter(|failures| is_warned_of(*failures)).collect::<Vec<_>>(), [3, 33, 63]);
+    }
 }

@@ -25,6 +25,7 @@ pub mod contents;
 pub mod copies;
 mod counters;
 pub mod credentials;
+mod deletion;
 mod devices;
 pub mod eligibility;
 mod error;

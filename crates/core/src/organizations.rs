@@ -1,15 +1,16 @@
 //! Organizations: making, changing and deleting them, and who and which identity providers belong to them.
 
 mod check;
+mod deletion;
 mod invitations;
 
 use keyraft_model::{
     ClientScope, Group, GroupId, Membership, Organization, OrganizationId, Rest, User, UserId,
 };
 use keyraft_store::{
-    Tx, Versioned, groups,
+    Tx, Versioned,
     organizations::{self, MemberQuery},
-    realms, users,
+    users,
 };
 use serde_json::{Value, json};
 
@@ -87,45 +88,6 @@ impl Core {
         written.map_err(|error| taken(error, WHAT, name))
     }
 
-    /// Deletes an organization, with those who are users for its sake alone; its other members stay users, and its
-    /// identity providers are the realm's again.
-    ///
-    /// # Errors
-    /// [`Error::NotFound`]; [`Error::Denied`] when a managed member has more authority than the caller.
-    pub async fn delete_organization(
-        &self,
-        view: &RealmView,
-        id: &OrganizationId,
-        by: &Authority,
-    ) -> Result<(), Error> {
-        self.require_managed_members(view, id, by).await?;
-        let realm = &view.realm.id;
-        let managed = MemberQuery { managed: Some(true), ..MemberQuery::default() };
-        let (managed, groups) = (&managed, &GroupId::from(id.as_str()));
-        let gone = self
-            .write(async |tx| {
-                let mut found = realms::find(&tx, realm).await?.ok_or(Error::NotFound("realm"))?;
-                if brokers::release(&mut found.value, |broker| of_broker(broker) == Some(id.as_str()))? {
-                    realms::update(&tx, &found.value, found.ver).await?;
-                }
-                let gone = organizations::members(&tx, realm, id, managed, (0, i64::MAX)).await?;
-                for user in &gone {
-                    users::delete(&tx, realm, &user.id).await?;
-                }
-                // Its groups stand in it as groups stand in a group.
-                groups::delete(&tx, realm, groups).await?;
-                if !organizations::delete(&tx, realm, id).await? {
-                    return Err(Error::NotFound(WHAT));
-                }
-                Ok::<_, Error>(gone)
-            })
-            .await?;
-        for user in gone {
-            self.sessions.end_of_user(realm, &user.id).await?;
-        }
-        Ok(())
-    }
-
     /// Refuses a caller who lacks a permission of a managed member: those are disabled and deleted with the organization.
     async fn require_managed_members(
         &self,
@@ -136,11 +98,16 @@ impl Core {
         if by.covers_everyone() {
             return Ok(());
         }
-        let managed = MemberQuery { managed: Some(true), ..MemberQuery::default() };
-        for member in self.list_organization_members(view, id, &managed, (0, None)).await? {
-            if let Some(found) = users::load(&self.store, &view.realm.id, &member.id).await? {
-                by.require_user(view, &found.value)?;
+        let mut next = Some(String::new());
+        while let Some(after) = next {
+            let (managed, rest) =
+                organizations::managed_after(&self.store, &view.realm.id, id, &after).await?;
+            for member in &managed {
+                if let Some(found) = users::load(&self.store, &view.realm.id, member).await? {
+                    by.require_user(view, &found.value)?;
+                }
             }
+            next = rest;
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Roles: creating, changing and deleting them, and what they include.
 
 use keyraft_model::{ClientUuid, Rest, Role, RoleId};
-use keyraft_store::roles;
+use keyraft_store::{dependents::Owner, roles};
 use serde_json::Value;
 
 use crate::{
@@ -127,7 +127,8 @@ impl Core {
             return Err(Error::Denied("the role carries more authority than the caller has"));
         }
         let (of, id) = (&realm.realm.id, &role.id);
-        let was_there = self.write(async |tx| roles::delete(&tx, of, id).await).await?;
+        let was_there =
+            self.delete_in_batches(of, Owner::Role(id), async |tx| roles::delete(&tx, of, id).await).await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("role")) }
     }
 }

@@ -16,8 +16,8 @@ statements! {
               AND (at_ms, pos, id) < ($4, $5, $6) ORDER BY at_ms DESC, pos DESC, id DESC LIMIT $7";
     OLDEST = "SELECT at_ms, pos, id, doc FROM admin_event WHERE realm_id = $1 AND at_ms >= $2 AND at_ms <= $3 \
               AND (at_ms, pos, id) > ($4, $5, $6) ORDER BY at_ms, pos, id LIMIT $7";
-    DELETE_BEFORE = "DELETE FROM admin_event WHERE realm_id = $1 AND id IN \
-                     (SELECT id FROM admin_event WHERE realm_id = $1 AND at_ms < $2 ORDER BY at_ms LIMIT $3)";
+    DELETE_BEFORE = "DELETE FROM admin_event WHERE (realm_id, id) IN (SELECT realm_id, id FROM admin_event \
+                     WHERE realm_id = $1 AND at_ms >= $2 AND at_ms < $3 ORDER BY at_ms LIMIT $4) RETURNING at_ms";
 }
 
 /// Writes an event within the transaction that it tells of.

@@ -5,6 +5,7 @@ use keyraft_model::{Client, ClientUuid, RealmId, RoleId, text};
 use crate::{
     Error, Source, Tx, Versioned,
     changes::Kind,
+    dependents::Rows,
     doc,
     source::{Row, args},
     sql::{Sql, statements},
@@ -24,7 +25,6 @@ statements! {
                WHERE realm_id = $1 AND id = $2 AND ver = $3 RETURNING ver";
     DELETE = "DELETE FROM client WHERE realm_id = $1 AND id = $2";
     DELETE_SCOPE_MAPPINGS = "DELETE FROM client_role WHERE realm_id = $1 AND client_id = $2";
-    DELETE_CONSENTS = "DELETE FROM consent WHERE realm_id = $1 AND client_id = $2";
     LIST_ROLES = "SELECT id FROM role WHERE realm_id = $1 AND client_id = $2 ORDER BY id";
     ALL_SCOPE_MAPPINGS = "SELECT client_id, role_id FROM client_role WHERE realm_id = $1 ORDER BY client_id, role_id";
     DELETE_USES = "DELETE FROM client_uses_scope WHERE realm_id = $1 AND client_id = $2";
@@ -148,22 +148,25 @@ pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Resu
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, Error> {
-    for row in tx.rows(LIST_ROLES, args![realm.as_str(), id.as_str()]).await? {
-        crate::roles::delete(tx, realm, &row.id(LIST_ROLES, 0)?).await?;
+    for role in role_ids(tx, realm, id).await? {
+        crate::roles::delete(tx, realm, &role).await?;
     }
     if let Some(account) = crate::users::find_service_account(tx, realm, id).await? {
         crate::users::delete(tx, realm, &account.value.id).await?;
     }
-    if tx.exec(DELETE_CONSENTS, args![realm.as_str(), id.as_str()]).await? > 0 {
-        // Copies of users hold them, and another client may be given this id.
-        tx.changed(Kind::Whole, realm.as_str(), realm.as_str(), None);
-    }
+    Rows::Consents.delete_all(tx, realm, id.as_str()).await?;
     for sql in [DELETE_SCOPE_MAPPINGS, DELETE_USES] {
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
     }
     let is_gone = tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;
     tx.changed(Kind::Client, realm.as_str(), id.as_str(), Some(Tx::first_ver()));
     Ok(is_gone)
+}
+
+/// The ids of a client's roles.
+pub(crate) async fn role_ids(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<Vec<RoleId>, Error> {
+    let rows = tx.rows(LIST_ROLES, args![realm.as_str(), id.as_str()]).await?;
+    rows.iter().map(|row| row.id(LIST_ROLES, 0)).collect()
 }
 
 /// The scope mappings of all clients of a realm, by client.

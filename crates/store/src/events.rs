@@ -21,12 +21,12 @@ statements! {
               AND ($4 = '' OR kind = $4) AND ($5 = '' OR client_id = $5) AND ($6 = '' OR user_id = $6) \
               AND ($7 = '' OR ip = $7) AND (at_ms, pos, id) > ($8, $9, $10) \
               ORDER BY at_ms, pos, id LIMIT $11";
-    DELETE_BEFORE = "DELETE FROM event WHERE realm_id = $1 AND id IN \
-                     (SELECT id FROM event WHERE realm_id = $1 AND at_ms < $2 ORDER BY at_ms LIMIT $3)";
+    DELETE_BEFORE = "DELETE FROM event WHERE (realm_id, id) IN (SELECT realm_id, id FROM event \
+                     WHERE realm_id = $1 AND at_ms >= $2 AND at_ms < $3 ORDER BY at_ms LIMIT $4) RETURNING at_ms";
 }
 
 /// Rows deleted by one statement.
-const BATCH: i64 = 500;
+const BATCH: u16 = 500;
 /// Sorts behind every id.
 const BEHIND: &str = "~";
 
@@ -179,13 +179,16 @@ pub async fn delete_before(db: &Db, realm: &RealmId, before: UnixMs) -> Result<u
     delete(db, DELETE_BEFORE, realm, before).await
 }
 
-/// Deletes in batches, so that no transaction is long.
+/// Deletes in batches, oldest first. Each starts where the last one ended, so as not to step over deleted rows.
 pub(crate) async fn delete(db: &Db, sql: Sql, realm: &RealmId, before: UnixMs) -> Result<u64, Error> {
-    let mut deleted = 0;
+    let (mut deleted, mut from) = (0, i64::MIN);
     loop {
-        let batch = db.exec_alone(sql, args![realm.as_str(), before.0, BATCH]).await?;
-        deleted += batch;
-        if batch == 0 {
+        let args = args![realm.as_str(), from, before.0, i64::from(BATCH)];
+        let rows = db.rows_alone(sql.planned_anew(), args).await?;
+        for row in &rows {
+            (deleted, from) = (deleted + 1, from.max(row.int(sql, 0)?));
+        }
+        if rows.len() < usize::from(BATCH) {
             return Ok(deleted);
         }
     }

@@ -7,6 +7,7 @@ use keyraft_model::{Group, GroupId, RealmId, RoleId, User};
 use crate::{
     Error, Source, Tx, Versioned,
     changes::Kind,
+    dependents::Rows,
     doc, notes, role_lists,
     role_lists::RolesOf,
     source::{Row, args},
@@ -23,7 +24,6 @@ statements! {
                WHERE realm_id = $1 AND id = $2 AND ver = $3 RETURNING ver";
     DELETE = "DELETE FROM grp WHERE realm_id = $1 AND id = $2";
     DELETE_ROLES = "DELETE FROM grp_role WHERE realm_id = $1 AND grp_id = $2";
-    DELETE_MEMBERS = "DELETE FROM usr_grp WHERE realm_id = $1 AND grp_id = $2";
     MEMBERS = "SELECT u.doc, u.ver FROM usr_grp g JOIN usr u ON u.realm_id = g.realm_id AND u.id = g.usr_id \
                 WHERE g.realm_id = $1 AND g.grp_id = $2 ORDER BY u.username LIMIT $3 OFFSET $4";
     COUNT_MEMBERS = "SELECT count(*) FROM usr_grp WHERE realm_id = $1 AND grp_id = $2";
@@ -106,9 +106,8 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<bool, Erro
         for row in tx.rows(CHILDREN, args![realm.as_str(), id.as_str()]).await? {
             doomed.push(row.id(CHILDREN, 0)?);
         }
-        for sql in [DELETE_ROLES, DELETE_MEMBERS] {
-            tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
-        }
+        tx.exec(DELETE_ROLES, args![realm.as_str(), id.as_str()]).await?;
+        Rows::GroupMembers.delete_all(tx, realm, id.as_str()).await?;
         is_gone |= tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;
     }
     touch(tx, realm);

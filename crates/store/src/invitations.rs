@@ -14,7 +14,6 @@ statements! {
     INSERT = "INSERT INTO org_invitation (realm_id, id, org_id, email, first_key, last_key, expires_ms, doc) \
               VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
     DELETE = "DELETE FROM org_invitation WHERE realm_id = $1 AND org_id = $2 AND id = $3";
-    DELETE_ALL = "DELETE FROM org_invitation WHERE realm_id = $1 AND org_id = $2";
 }
 
 /// Which invitations of an organization are asked for. What is empty asks for nothing.
@@ -118,12 +117,4 @@ pub async fn delete(
     id: &InvitationId,
 ) -> Result<bool, Error> {
     Ok(tx.exec(DELETE, args![realm.as_str(), organization.as_str(), id.as_str()]).await? > 0)
-}
-
-/// Deletes every invitation to an organization.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub(crate) async fn delete_all(tx: &Tx, realm: &RealmId, organization: &OrganizationId) -> Result<(), Error> {
-    tx.exec(DELETE_ALL, args![realm.as_str(), organization.as_str()]).await.map(|_| ())
 }

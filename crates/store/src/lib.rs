@@ -35,6 +35,7 @@ pub mod components;
 pub mod consents;
 pub mod credentials;
 pub mod data_keys;
+pub mod dependents;
 pub mod events;
 pub mod flows;
 pub mod groups;
@@ -76,6 +77,7 @@ pub fn statements() -> Vec<Sql> {
         consents::ALL,
         credentials::ALL,
         data_keys::ALL,
+        dependents::ALL,
         events::ALL,
         flows::ALL,
         groups::ALL,
@@ -84,6 +86,7 @@ pub fn statements() -> Vec<Sql> {
         migrate::ALL,
         notes::ALL,
         organizations::ALL,
+        organizations::sweep::ALL,
         realms::ALL,
         required_actions::ALL,
         role_lists::ALL,

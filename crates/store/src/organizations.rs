@@ -1,11 +1,15 @@
 //! Organizations, whose each domain is, and who their members are.
 
+pub(crate) mod sweep;
+
 use keyraft_model::{Membership, Organization, OrganizationId, RealmId, User, UserId};
 
+pub use self::sweep::sweep;
 use crate::{
     Error, Source, Tx, Versioned,
     changes::Kind,
-    doc, invitations,
+    dependents::Rows,
+    doc,
     source::{Row, args},
     sql::{Sql, statements},
     users::search,
@@ -23,7 +27,8 @@ statements! {
     JOIN = "INSERT INTO usr_org (realm_id, org_id, usr_id, managed) VALUES ($1, $2, $3, $4) \
             ON CONFLICT (realm_id, org_id, usr_id) DO NOTHING";
     LEAVE = "DELETE FROM usr_org WHERE realm_id = $1 AND org_id = $2 AND usr_id = $3";
-    LEAVE_ALL = "DELETE FROM usr_org WHERE realm_id = $1 AND org_id = $2";
+    MEMBERSHIPS_AFTER = "SELECT usr_id, managed FROM usr_org WHERE realm_id = $1 AND org_id = $2 AND usr_id > $3 \
+                         ORDER BY usr_id LIMIT $4";
     COUNT_MEMBERS = "SELECT count(*) FROM usr_org WHERE realm_id = $1 AND org_id = $2";
     MEMBERS_AFTER = "SELECT (SELECT u.doc FROM usr u WHERE u.realm_id = $1 AND u.id = o.usr_id) FROM usr_org o \
                      WHERE o.realm_id = $1 AND o.org_id = $2 AND o.usr_id > $3 ORDER BY o.usr_id LIMIT $4";
@@ -33,6 +38,11 @@ statements! {
                     OR u.first_key LIKE $3 ESCAPE '!' OR u.last_key LIKE $3 ESCAPE '!') \
                ORDER BY u.username LIMIT $4 OFFSET $5";
 }
+
+/// The number of memberships that [`managed_after`] reads.
+const MEMBERSHIPS: u16 = 1_000;
+/// The number of managed members that [`managed_after`] returns at most.
+pub const MANAGED: usize = 200;
 
 /// Which members of an organization are asked for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -95,15 +105,14 @@ pub async fn update(tx: &Tx, realm: &RealmId, organization: &Organization, ver: 
 }
 
 /// Deletes an organization with its invitations. Says whether it was there. Its members stay as users; that their docs
-/// name it means nothing any more.
+/// name it means nothing any more. A long member list follows in a [`sweep()`].
 ///
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Result<bool, Error> {
-    for sql in [DELETE_DOMAINS, LEAVE_ALL] {
-        tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
-    }
-    invitations::delete_all(tx, realm, id).await?;
+    tx.exec(DELETE_DOMAINS, args![realm.as_str(), id.as_str()]).await?;
+    sweep::begin(tx, realm, id).await?;
+    Rows::Invitations.delete_all(tx, realm, id.as_str()).await?;
     touch(tx, realm);
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }
@@ -138,6 +147,31 @@ pub async fn members_after(
 ) -> Result<Vec<User>, Error> {
     let rows = on.rows(MEMBERS_AFTER, args![realm.as_str(), id.as_str(), after, limit]).await?;
     rows.iter().map(|row| doc::read(MEMBERS_AFTER, row, 0)).collect()
+}
+
+/// The next managed members after the user id `after`, and the id to continue after if there may be more.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn managed_after(
+    on: &impl Source,
+    realm: &RealmId,
+    id: &OrganizationId,
+    after: &str,
+) -> Result<(Vec<UserId>, Option<String>), Error> {
+    let sql = MEMBERSHIPS_AFTER.planned_anew();
+    // Filtered here: with a condition on `managed`, one statement could read every member.
+    let rows = on.rows(sql, args![realm.as_str(), id.as_str(), after, i64::from(MEMBERSHIPS)]).await?;
+    let mut managed = Vec::new();
+    for (count, row) in (1..).zip(&rows) {
+        if row.bool(sql, 1)? {
+            managed.push(row.id(sql, 0)?);
+        }
+        if managed.len() == MANAGED || count == MEMBERSHIPS {
+            return Ok((managed, Some(row.text(sql, 0)?)));
+        }
+    }
+    Ok((managed, None))
 }
 
 /// A page of the members of an organization, by user name.

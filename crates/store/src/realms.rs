@@ -6,9 +6,20 @@ use crate::{
     Db, Error, Source, Tx, Versioned,
     changes::Kind,
     doc,
-    source::{Arg, Row, args},
+    source::{Row, args},
     sql::{Sql, statements},
 };
+
+/// Deletes up to `$3` rows of the realm `$1` whose first key column is at least `$2`, and returns that column.
+macro_rules! sweep {
+    ($table:literal, $first:literal $(, $second:literal)?) => {
+        concat!(
+            "DELETE FROM ", $table, " WHERE (realm_id, ", $first, $(", ", $second,)? ") IN (SELECT realm_id, ", $first,
+            $(", ", $second,)? " FROM ", $table, " WHERE realm_id = $1 AND ", $first, " >= $2 ORDER BY ", $first,
+            " LIMIT $3) RETURNING ", $first
+        )
+    };
+}
 
 statements! {
     LIST = "SELECT id, doc, ver FROM realm ORDER BY name";
@@ -22,38 +33,38 @@ statements! {
     IS_DOOMED = "SELECT id FROM doomed_realm WHERE id = $1";
     LIST_DOOMED = "SELECT id FROM doomed_realm ORDER BY id";
     UNDOOM = "DELETE FROM doomed_realm WHERE id = $1";
-    SWEEP_USER = "DELETE FROM usr WHERE realm_id = $1 AND id IN \
-                  (SELECT id FROM usr WHERE realm_id = $1 ORDER BY id LIMIT $2)";
-    SWEEP_USER_AFTER = "DELETE FROM usr WHERE realm_id = $1 AND id IN \
-                        (SELECT id FROM usr WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT $3) RETURNING id";
+    SWEEP_USER = sweep!("usr", "id");
+    SWEEP_SHORTLIST = sweep!("usr_shortlist", "prefix");
+    SWEEP_NAMING = sweep!("usr_naming", "username", "id");
+    SWEEP_CLIENT = sweep!("client", "id");
+    SWEEP_CLIENT_ROLE = sweep!("client_role", "client_id", "role_id");
+    SWEEP_CLIENT_USES = sweep!("client_uses_scope", "scope_id", "client_id");
+    SWEEP_SCOPE = sweep!("client_scope", "id");
+    SWEEP_SCOPE_ROLE = sweep!("scope_role", "scope_id", "role_id");
+    SWEEP_REALM_SCOPE = sweep!("realm_scope", "scope_id");
+    SWEEP_ROLE = sweep!("role", "id");
+    SWEEP_COMPOSITE = sweep!("role_composite", "role_id", "child_id");
+    SWEEP_GROUP = sweep!("grp", "id");
+    SWEEP_GROUP_ROLE = sweep!("grp_role", "grp_id", "role_id");
+    SWEEP_FLOW = sweep!("flow", "id");
+    SWEEP_CONFIG = sweep!("authenticator_config", "id");
+    SWEEP_ACTION = sweep!("required_action", "alias");
+    SWEEP_COMPONENT = sweep!("component", "id");
+    SWEEP_ORG = sweep!("org", "id");
+    SWEEP_ORG_DOMAIN = sweep!("org_domain", "name");
+    SWEEP_ORG_INVITATION = sweep!("org_invitation", "id");
+    SWEEP_EVENT = sweep!("event", "id");
+    SWEEP_ADMIN_EVENT = sweep!("admin_event", "id");
+    /// Its key is the user id at the end of `name`. A range, because SQLite would read the whole table for `IN`.
+    SWEEP_SIGN_IN = "DELETE FROM server_state WHERE doc = $1 AND name >= ('sign-in/' || $1 || '/' || $2) \
+                     AND name <= (SELECT max(name) FROM (SELECT name FROM server_state WHERE doc = $1 \
+                      AND name >= ('sign-in/' || $1 || '/' || $2) AND name < ('sign-in/' || $1 || '0') \
+                      ORDER BY name LIMIT $3) AS page) RETURNING substr(name, length(doc) + 10)";
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
-    SWEEP_SHORTLIST = "DELETE FROM usr_shortlist WHERE realm_id = $1";
-    SWEEP_NAMING = "DELETE FROM usr_naming WHERE realm_id = $1";
-    SWEEP_CLIENT = "DELETE FROM client WHERE realm_id = $1";
-    SWEEP_CLIENT_ROLE = "DELETE FROM client_role WHERE realm_id = $1";
-    SWEEP_CLIENT_USES = "DELETE FROM client_uses_scope WHERE realm_id = $1";
-    SWEEP_SCOPE = "DELETE FROM client_scope WHERE realm_id = $1";
-    SWEEP_SCOPE_ROLE = "DELETE FROM scope_role WHERE realm_id = $1";
-    SWEEP_REALM_SCOPE = "DELETE FROM realm_scope WHERE realm_id = $1";
-    SWEEP_ROLE = "DELETE FROM role WHERE realm_id = $1";
-    SWEEP_COMPOSITE = "DELETE FROM role_composite WHERE realm_id = $1";
-    SWEEP_GROUP = "DELETE FROM grp WHERE realm_id = $1";
-    SWEEP_GROUP_ROLE = "DELETE FROM grp_role WHERE realm_id = $1";
-    SWEEP_FLOW = "DELETE FROM flow WHERE realm_id = $1";
-    SWEEP_CONFIG = "DELETE FROM authenticator_config WHERE realm_id = $1";
-    SWEEP_ACTION = "DELETE FROM required_action WHERE realm_id = $1";
-    SWEEP_COMPONENT = "DELETE FROM component WHERE realm_id = $1";
-    SWEEP_ORG = "DELETE FROM org WHERE realm_id = $1";
-    SWEEP_ORG_DOMAIN = "DELETE FROM org_domain WHERE realm_id = $1";
-    SWEEP_ORG_INVITATION = "DELETE FROM org_invitation WHERE realm_id = $1";
-    SWEEP_SIGN_IN = "DELETE FROM server_state WHERE doc = $1 \
-                     AND name >= ('sign-in/' || $1 || '/') AND name < ('sign-in/' || $1 || '0')";
-    SWEEP_EVENT = "DELETE FROM event WHERE realm_id = $1";
-    SWEEP_ADMIN_EVENT = "DELETE FROM admin_event WHERE realm_id = $1";
 }
 
 const SWEEPS: [Sql; 23] = [
-    SWEEP_COUNT,
+    SWEEP_USER,
     SWEEP_SHORTLIST,
     SWEEP_NAMING,
     SWEEP_CLIENT,
@@ -78,8 +89,8 @@ const SWEEPS: [Sql; 23] = [
     SWEEP_ADMIN_EVENT,
 ];
 
-/// Users deleted in one transaction of a sweep.
-const BATCH: i64 = 500;
+/// The number of rows that one statement of a sweep deletes, apart from those that cascade from a user.
+const BATCH: u16 = 500;
 
 /// All realms, by name.
 ///
@@ -165,16 +176,13 @@ pub async fn delete(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
 /// [`Error::Unavailable`].
 pub async fn delete_whole(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     let is_gone = tx.exec(DELETE, args![id.as_str()]).await? > 0;
-    // PostgreSQL keeps deleted rows until the commit: each batch that started at the front would step over them all.
-    let mut after = Some(String::new());
-    while let Some(last) = after {
-        let rows = tx.rows(SWEEP_USER_AFTER.planned_anew(), args![id.as_str(), last, BATCH]).await?;
-        let ids = rows.iter().map(|row| row.text(SWEEP_USER_AFTER, 0)).collect::<Result<Vec<_>, _>>()?;
-        after = ids.into_iter().max();
-    }
     for sql in SWEEPS {
-        tx.exec(sql, args![id.as_str()]).await?;
+        let mut next = Some(String::new());
+        while let Some(from) = next {
+            next = delete_batch(tx, sql, id.as_str(), &from).await?;
+        }
     }
+    tx.exec(SWEEP_COUNT, args![id.as_str()]).await?;
     tx.exec(UNDOOM, args![id.as_str()]).await?;
     tx.changed(Kind::Whole, id.as_str(), id.as_str(), Some(Tx::first_ver()));
     Ok(is_gone)
@@ -188,30 +196,51 @@ pub async fn list_doomed(on: &impl Source) -> Result<Vec<RealmId>, Error> {
     on.rows(LIST_DOOMED, args![]).await?.iter().map(|row| row.id(LIST_DOOMED, 0)).collect()
 }
 
-/// Deletes the rows of a deleted realm in batches of 500 users, each in a transaction of its own. Its id is free then.
+/// Deletes the rows of a deleted realm in batches of 500, each in a transaction of its own. Its id is free then.
 /// Nothing to do for another id.
 ///
 /// # Errors
 /// [`Error::Unavailable`]; what is left is found again by [`list_doomed`].
 pub async fn sweep(db: &Db, id: &RealmId) -> Result<(), Error> {
     let id = id.as_str();
-    if db.row(IS_DOOMED, args![id]).await?.is_none() {
+    if !is_doomed(db, id).await? {
         return Ok(());
     }
-    while step(db, id, SWEEP_USER.planned_anew(), args![id, BATCH]).await? > 0 {}
     for sql in SWEEPS {
-        step(db, id, sql, args![id]).await?;
+        let mut next = Some(String::new());
+        while let Some(from) = next {
+            let from = from.as_str();
+            let step = db.write(async |tx| {
+                // Another node may have finished the sweep, and the id may belong to a new realm.
+                if is_doomed(&tx, id).await? { delete_batch(&tx, sql, id, from).await } else { Ok(None) }
+            });
+            next = step.await?;
+        }
     }
-    db.exec_alone(UNDOOM, args![id]).await.map(|_| ())
-}
-
-/// A step of a sweep. Somebody else may have swept as well and been faster, and the id is another realm's by now.
-async fn step(db: &Db, id: &str, sql: Sql, args: Vec<Arg>) -> Result<u64, Error> {
-    db.write(async |tx| match tx.row(IS_DOOMED, args![id]).await? {
-        Some(_) => tx.exec(sql, args.clone()).await,
-        None => Ok(0),
+    db.write(async |tx| {
+        if tx.exec(UNDOOM, args![id]).await? > 0 {
+            tx.exec(SWEEP_COUNT, args![id]).await?;
+        }
+        Ok(())
     })
     .await
+}
+
+async fn is_doomed(on: &impl Source, id: &str) -> Result<bool, Error> {
+    Ok(on.row(IS_DOOMED, args![id]).await?.is_some())
+}
+
+/// Runs one of [`SWEEPS`] from the key `from`, and returns the key to continue from; `None` once no row is left.
+///
+/// PostgreSQL and CockroachDB keep deleted rows for a while, and a batch from the front would step over them all. Only
+/// the last batch starts there again, for rows that requests in flight wrote behind the cursor.
+async fn delete_batch(tx: &Tx, sql: Sql, id: &str, from: &str) -> Result<Option<String>, Error> {
+    let rows = tx.rows(sql.planned_anew(), args![id, from, i64::from(BATCH)]).await?;
+    if rows.len() < usize::from(BATCH) {
+        return Ok((!from.is_empty()).then(String::new));
+    }
+    let keys = rows.iter().map(|row| row.text(sql, 0)).collect::<Result<Vec<_>, _>>()?;
+    Ok(keys.into_iter().max())
 }
 
 fn from_row(on: &impl Source, sql: Sql, row: &Row) -> Result<Versioned<Realm>, Error> {

@@ -7,6 +7,7 @@ use keyraft_model::{GroupId, RealmId, Role, RoleId, User};
 use crate::{
     Error, Source, Tx, Versioned,
     changes::Kind,
+    dependents::Rows,
     doc, role_lists,
     role_lists::RolesOf,
     source::{Row, args},
@@ -23,7 +24,6 @@ statements! {
     DELETE = "DELETE FROM role WHERE realm_id = $1 AND id = $2";
     DELETE_COMPOSITE = "DELETE FROM role_composite WHERE realm_id = $1 AND role_id = $2";
     DELETE_CHILD = "DELETE FROM role_composite WHERE realm_id = $1 AND child_id = $2";
-    DELETE_OF_USERS = "DELETE FROM usr_role WHERE realm_id = $1 AND role_id = $2";
     DELETE_OF_GROUPS = "DELETE FROM grp_role WHERE realm_id = $1 AND role_id = $2";
     DELETE_OF_SCOPES = "DELETE FROM scope_role WHERE realm_id = $1 AND role_id = $2";
     DELETE_OF_CLIENTS = "DELETE FROM client_role WHERE realm_id = $1 AND role_id = $2";
@@ -91,14 +91,8 @@ pub async fn update(tx: &Tx, realm: &RealmId, role: &Role, ver: i64) -> Result<i
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error> {
-    for sql in [
-        DELETE_COMPOSITE,
-        DELETE_CHILD,
-        DELETE_OF_USERS,
-        DELETE_OF_GROUPS,
-        DELETE_OF_SCOPES,
-        DELETE_OF_CLIENTS,
-    ] {
+    Rows::RoleMappings.delete_all(tx, realm, id.as_str()).await?;
+    for sql in [DELETE_COMPOSITE, DELETE_CHILD, DELETE_OF_GROUPS, DELETE_OF_SCOPES, DELETE_OF_CLIENTS] {
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
     }
     touch(tx, realm);

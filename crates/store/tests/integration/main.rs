@@ -1,5 +1,7 @@
 //! Integration tests of the store, on every available database. One binary, so that it is linked once.
 
+mod batches;
+mod bounds;
 mod catalog;
 #[path = "../../../../tests/harness/fault_proxy.rs"]
 #[expect(unreachable_pub, reason = "the end-to-end harness exports this module")]

@@ -161,3 +161,23 @@ async fn what_a_login_or_search_reads_is_found_by_an_index() {
         assert!(plan.iter().any(|line| line.starts_with("SEARCH")), "{}: {plan:?}", sql.name);
     }
 }
+
+#[tokio::test]
+async fn batched_deletes_find_their_rows_by_index_on_sqlite() {
+    let fresh = support::sqlite().await;
+    let mut connection = SqliteConnection::connect(&fresh.url).await.expect("connects");
+    let is_batched = |text: &str| text.starts_with("DELETE") && text.contains(" LIMIT ");
+    let batched: Vec<_> = statements().into_iter().filter(|sql| is_batched(sql.text)).collect();
+    assert!(batched.len() > 25);
+    for sql in batched {
+        let text = sqlx::AssertSqlSafe(format!("EXPLAIN QUERY PLAN {}", sql.text));
+        let rows = sqlx::query(text).fetch_all(&mut connection).await.expect("explains");
+        let plan: Vec<String> = rows.iter().map(|row| sqlx::Row::get(row, 3)).collect();
+        let reads_all = |line: &String| {
+            line.starts_with("SCAN") && line != "SCAN page"
+                || line.ends_with("(realm_id=?)")
+                || line.contains("TEMP B-TREE")
+        };
+        assert!(!plan.iter().any(reads_all), "{}: {plan:?}", sql.name);
+    }
+}

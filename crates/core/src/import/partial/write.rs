@@ -131,6 +131,10 @@ pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -
     for group in &built.groups {
         group_rows::insert(tx, of, group).await?;
     }
+    if !built.roles.is_empty() || !built.groups.is_empty() {
+        // Cached users still name deleted roles and groups, and would hold one that comes back with its old id.
+        realms::read_anew(tx, of);
+    }
     for entry in &built.clients {
         client_rows::insert(tx, of, &entry.client).await?;
     }

@@ -1,0 +1,79 @@
+//! Deletes an organization of any size.
+
+use keyraft_model::{GroupId, OrganizationId, RealmId, UserId};
+use keyraft_store::{
+    Tx,
+    dependents::{self, Cursor, Owner},
+    groups, organizations, realms, users,
+};
+
+use super::{WHAT, of_broker};
+use crate::{Core, Error, RealmView, authority::Authority, brokers};
+
+/// The point at which the next transaction continues.
+enum Step {
+    /// Invitations and the memberships of the organization's groups.
+    Dependents(Cursor),
+    /// Managed members after this user id.
+    Members(String),
+}
+
+impl Core {
+    /// Deletes an organization with its managed members. Its other members stay users, and its identity providers are
+    /// the realm's again. A large one takes several transactions; after a failure, calling it again continues the work.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`] when a managed member has more authority than the caller.
+    pub async fn delete_organization(
+        &self,
+        view: &RealmView,
+        id: &OrganizationId,
+        by: &Authority,
+    ) -> Result<(), Error> {
+        self.require_managed_members(view, id, by).await?;
+        let realm = &view.realm.id;
+        let mut next = Some(Step::Dependents(Cursor::default()));
+        while let Some(step) = next.take() {
+            let step = &step;
+            let (deleted, rest) = self.write(async |tx| run(&tx, realm, id, step).await).await?;
+            for user in deleted {
+                self.sessions.end_of_user(realm, &user).await?;
+            }
+            next = rest;
+        }
+        Ok(())
+    }
+}
+
+/// Runs one transaction, and returns the users that it deleted and the next step.
+async fn run(
+    tx: &Tx,
+    realm: &RealmId,
+    id: &OrganizationId,
+    step: &Step,
+) -> Result<(Vec<UserId>, Option<Step>), Error> {
+    organizations::find(tx, realm, id).await?.ok_or(Error::NotFound(WHAT))?;
+    let after = match step {
+        Step::Dependents(from) => {
+            match dependents::delete_batch(tx, realm, Owner::Organization(id), from).await? {
+                Some(next) => return Ok((Vec::new(), Some(Step::Dependents(next)))),
+                None => "",
+            }
+        }
+        Step::Members(after) => after.as_str(),
+    };
+    let (managed, next) = organizations::managed_after(tx, realm, id, after).await?;
+    for user in &managed {
+        users::delete(tx, realm, user).await?;
+    }
+    if next.is_none() {
+        let mut found = realms::find(tx, realm).await?.ok_or(Error::NotFound("realm"))?;
+        if brokers::release(&mut found.value, |broker| of_broker(broker) == Some(id.as_str()))? {
+            realms::update(tx, &found.value, found.ver).await?;
+        }
+        // The organization's id is the parent of its top-level groups.
+        groups::delete(tx, realm, &GroupId::from(id.as_str())).await?;
+        organizations::delete(tx, realm, id).await?;
+    }
+    Ok((managed, next.map(Step::Members)))
+}

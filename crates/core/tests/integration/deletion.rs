@@ -1,0 +1,109 @@
+//! Deleting an entity that more users refer to than one transaction handles.
+
+use keyraft_core::{
+    Core,
+    audit::{self, Audit, Shape},
+    authority::Authority,
+    events::AdminFilter,
+    import::partial::IfExists,
+};
+use keyraft_model::{AdminEvent, Group, Membership, Organization, RealmId, Role, User};
+use keyraft_store::{
+    RolesOf, UserQuery,
+    dependents::BATCH,
+    groups,
+    organizations::{self, MANAGED},
+    role_lists, roles,
+    users::{self, NewUser},
+};
+use serde_json::json;
+
+use crate::support::{Folder, Place, fill, node, stop, store};
+
+const USERS: usize = BATCH as usize + 10;
+
+/// Adds users who hold `role` and are members of `group` and `org`; the last ones are managed by it.
+async fn crowd(core: &Core, realm: &RealmId) {
+    let user = |number: usize| User {
+        id: format!("u{number:05}").into(),
+        username: format!("u{number}"),
+        organizations: vec![Membership { id: "org".into(), managed: number >= USERS - MANAGED - 10 }],
+        ..User::default()
+    };
+    let all: Vec<_> = (0..USERS).map(user).collect();
+    let (role_ids, group_ids) = (["role".into()], ["group".into()]);
+    let all: Vec<_> = all
+        .iter()
+        .map(|user| NewUser { user, credentials: &[], roles: &role_ids, groups: &group_ids, consents: &[] })
+        .collect();
+    let role = Role { id: "role".into(), name: "role".into(), ..Role::default() };
+    let group = Group { id: "group".into(), name: "group".into(), ..Group::default() };
+    let organization = Organization { id: "org".into(), name: "org".into(), ..Organization::default() };
+    let written = core.store.write(async |tx| {
+        // As in an import, so that the users need no change each.
+        keyraft_store::realms::delete_whole(&tx, realm).await?;
+        let lab = keyraft_model::Realm { id: realm.clone(), realm: "lab".into(), ..Default::default() };
+        keyraft_store::realms::insert(&tx, &lab).await?;
+        roles::insert(&tx, realm, &role).await?;
+        groups::insert(&tx, realm, &group).await?;
+        organizations::insert(&tx, realm, &organization).await?;
+        users::insert_all(&tx, realm, &all, true).await
+    });
+    written.await.expect("inserts");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn large_role_group_and_organization_are_deleted_with_one_event() {
+    let folder = Folder::new();
+    for place in Place::each(&folder) {
+        let core = node(&place, &folder.join(place.name()), None).await;
+        let (id, by) = (&RealmId::from("lab"), Authority::default());
+        crowd(&core, id).await;
+        let realm = core.realm("lab").await.expect("reads").expect("is there");
+        let role = realm.roles.find_by_name(None, "role").expect("is there");
+        let event = AdminEvent { id: "1".into(), realm_id: id.clone(), ..AdminEvent::default() };
+
+        let deletion = core.delete_role(&realm, role, &by);
+        audit::around(Audit::new(event, Shape::default()), deletion).await.expect("deletes");
+        core.delete_group(&realm, &"group".into(), &by).await.expect("deletes");
+        core.delete_organization(&realm, &"org".into(), &by).await.expect("deletes");
+
+        let db = &core.store;
+        let now = core.realm("lab").await.expect("reads").expect("is there");
+        assert!(now.roles.find_by_name(None, "role").is_none() && now.groups.find(&"group".into()).is_none());
+        assert!(now.organizations.find(&"org".into()).is_none());
+        assert_eq!(roles::users_with(db, id, &role.id, 0, 9).await.expect("reads").len(), 0);
+        assert_eq!(groups::count_members(db, id, &"group".into()).await.expect("counts"), 0);
+        assert_eq!(organizations::count_members(db, id, &"org".into()).await.expect("counts"), 0);
+        let left = users::count(db, id, &UserQuery::default()).await.expect("counts");
+        assert_eq!(usize::try_from(left), Ok(USERS - MANAGED - 10));
+        assert_eq!(core.list_admin_events(id, &AdminFilter::default(), 0, 9).await.expect("reads").len(), 1);
+        stop(core).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_role_imported_with_its_old_id_is_not_held_by_cached_users() {
+    let folder = Folder::new();
+    let place = Place::File(folder.join("k.db"));
+    fill(&store(&place).await).await;
+    let core = node(&place, &folder.join("node"), None).await;
+    let (id, alice, by) = (&RealmId::from("lab"), &"alice".into(), Authority::default());
+    let role = Role { id: "role".into(), name: "role".into(), ..Role::default() };
+    let granted = core.store.write(async |tx| {
+        roles::insert(&tx, id, &role).await?;
+        role_lists::add(&tx, id, RolesOf::User(alice), std::slice::from_ref(&role.id)).await
+    });
+    granted.await.expect("grants");
+    let view = async || core.realm("lab").await.expect("reads").expect("is there");
+    let held = async || core.user(&*view().await, alice).await.expect("reads").expect("is there").roles.len();
+    assert_eq!(held().await, 1);
+
+    core.delete_role(&*view().await, &role, &by).await.expect("deletes");
+    let file = json!({ "roles": { "realm": [{ "id": "role", "name": "role" }] } });
+    let file = file.as_object().expect("an object");
+    core.import_partially(&*view().await, file, IfExists::Fail, &by).await.expect("imports");
+
+    assert_eq!(held().await, 0);
+    stop(core).await;
+}

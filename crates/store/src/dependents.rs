@@ -1,0 +1,161 @@
+//! Deletes, in batches, the rows that refer to a role, group, client or organization and grow with the users.
+//!
+//! The rows go before their [`Owner`] does. An interrupted deletion therefore leaves the owner with fewer rows, and
+//! never rows without an owner, which would grant access again once any node imports the same id.
+
+use std::collections::{BTreeSet, HashMap};
+
+use keyraft_model::{ClientUuid, GroupId, OrganizationId, RealmId, RoleId};
+
+use crate::{Error, Source, Sql, Tx, changes::Kind, clients, source::args, sql::statements};
+
+/// Deletes up to `$3` rows whose column `$owner` is `$2`. They are not ordered, because no index has that order.
+///
+/// `|| ''` keeps the outer statement off the owner's index. With outdated statistics, PostgreSQL would otherwise read
+/// all of the owner's rows for each row that it deletes.
+#[rustfmt::skip]
+macro_rules! batch {
+    ($table:literal, $key:literal, $owner:literal) => {
+        concat!(
+            "DELETE FROM ", $table, " WHERE ", $owner, " || '' = $2 AND (realm_id, ", $key, ") IN \
+             (SELECT realm_id, ", $key, " FROM ", $table, " WHERE realm_id = $1 AND ", $owner, " = $2 LIMIT $3)"
+        )
+    };
+}
+
+statements! {
+    ROLE_MAPPINGS = batch!("usr_role", "usr_id", "role_id");
+    GROUP_MEMBERS = batch!("usr_grp", "usr_id", "grp_id");
+    CONSENTS = batch!("consent", "usr_id", "client_id");
+    INVITATIONS = batch!("org_invitation", "id", "org_id");
+    ORGANIZATION_MEMBERS = batch!("usr_org", "usr_id", "org_id");
+    GROUP_TREE = "SELECT parent_id, id FROM grp WHERE realm_id = $1";
+}
+
+/// The number of rows that one transaction deletes.
+pub const BATCH: u32 = 2_000;
+/// The number of rows that one statement deletes where all must go in one transaction. Each such statement steps over
+/// the rows that the earlier ones deleted, so there should be few.
+const LARGE_BATCH: u32 = 20_000;
+
+/// An entity that is about to be deleted.
+#[derive(Clone, Copy, Debug)]
+pub enum Owner<'a> {
+    /// A role, with its mappings to users.
+    Role(&'a RoleId),
+    /// A group, with the memberships of it and its subgroups.
+    Group(&'a GroupId),
+    /// A client, with its consents and the mappings of its roles to users.
+    Client(&'a ClientUuid),
+    /// An organization, with its invitations and the memberships of its groups.
+    Organization(&'a OrganizationId),
+}
+
+/// A kind of dependent row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Rows {
+    #[default]
+    Invitations,
+    Consents,
+    RoleMappings,
+    GroupMembers,
+    OrganizationMembers,
+}
+
+impl Rows {
+    fn statement(self) -> Sql {
+        let sql = match self {
+            Self::Invitations => INVITATIONS,
+            Self::Consents => CONSENTS,
+            Self::RoleMappings => ROLE_MAPPINGS,
+            Self::GroupMembers => GROUP_MEMBERS,
+            Self::OrganizationMembers => ORGANIZATION_MEMBERS,
+        };
+        // A generic plan does not know the limit, and may read the whole table.
+        sql.planned_anew()
+    }
+
+    /// Deletes up to `limit` of the rows that refer to `id`, and returns their number.
+    pub(crate) async fn delete(self, tx: &Tx, realm: &RealmId, id: &str, limit: u32) -> Result<u32, Error> {
+        let deleted = tx.exec(self.statement(), args![realm.as_str(), id, i64::from(limit)]).await?;
+        if self == Self::Consents && deleted > 0 {
+            // Cached users hold their consents, and another client may be given this id.
+            invalidate(tx, realm);
+        }
+        Ok(u32::try_from(deleted).unwrap_or(limit))
+    }
+
+    /// Deletes all rows that refer to `id` in this transaction.
+    pub(crate) async fn delete_all(self, tx: &Tx, realm: &RealmId, id: &str) -> Result<(), Error> {
+        while self.delete(tx, realm, id, LARGE_BATCH).await? == LARGE_BATCH {}
+        Ok(())
+    }
+}
+
+/// The rows with which the next batch begins. The default is before all.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Cursor(Rows, String);
+
+/// Deletes up to [`BATCH`] of an owner's rows.
+///
+/// Returns a cursor if there may be more: the caller commits and continues in a new transaction. Otherwise the caller
+/// deletes the owner in this one, which also removes any row that was added behind the cursor.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete_batch(
+    tx: &Tx,
+    realm: &RealmId,
+    owner: Owner<'_>,
+    from: &Cursor,
+) -> Result<Option<Cursor>, Error> {
+    let mut left = BATCH;
+    for next in cursors(tx, realm, owner).await?.split_off(from) {
+        left = left.saturating_sub(next.0.delete(tx, realm, &next.1, left).await?);
+        if left == 0 {
+            // The owner outlives this transaction, so cached users must lose it now.
+            invalidate(tx, realm);
+            return Ok(Some(next));
+        }
+    }
+    Ok(None)
+}
+
+/// Drops every cached user of the realm: one change instead of thousands.
+fn invalidate(tx: &Tx, realm: &RealmId) {
+    tx.changed(Kind::Whole, realm.as_str(), realm.as_str(), None);
+}
+
+/// Every set of rows that an owner has now. Read in each transaction, because a subgroup may have moved away.
+async fn cursors(tx: &Tx, realm: &RealmId, owner: Owner<'_>) -> Result<BTreeSet<Cursor>, Error> {
+    let mut all = BTreeSet::new();
+    match owner {
+        Owner::Role(id) => all.extend([Cursor(Rows::RoleMappings, id.to_string())]),
+        Owner::Group(id) => all.extend(subtree(tx, realm, id.as_str()).await?),
+        Owner::Client(id) => {
+            all.insert(Cursor(Rows::Consents, id.to_string()));
+            let roles = clients::role_ids(tx, realm, id).await?;
+            all.extend(roles.iter().map(|role| Cursor(Rows::RoleMappings, role.to_string())));
+        }
+        Owner::Organization(id) => {
+            all.insert(Cursor(Rows::Invitations, id.to_string()));
+            // An organization's id is the parent of its top-level groups.
+            all.extend(subtree(tx, realm, id.as_str()).await?);
+        }
+    }
+    Ok(all)
+}
+
+/// The memberships of a group and of all its descendants.
+async fn subtree(tx: &Tx, realm: &RealmId, root: &str) -> Result<Vec<Cursor>, Error> {
+    let mut children: HashMap<String, Vec<String>> = HashMap::new();
+    for row in tx.rows(GROUP_TREE, args![realm.as_str()]).await? {
+        children.entry(row.text(GROUP_TREE, 0)?).or_default().push(row.text(GROUP_TREE, 1)?);
+    }
+    let (mut found, mut pending) = (Vec::new(), vec![root.to_owned()]);
+    while let Some(id) = pending.pop() {
+        pending.extend(children.remove(&id).unwrap_or_default());
+        found.push(Cursor(Rows::GroupMembers, id));
+    }
+    Ok(found)
+}

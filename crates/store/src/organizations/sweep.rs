@@ -1,0 +1,61 @@
+//! Deletes the member list of a deleted organization in the background.
+//!
+//! A user's own document says whether they are a member, so the list cannot shrink while the organization exists. It
+//! grants nothing afterwards. A row of `server_state`, which earlier releases do not read, marks the remaining work.
+
+use keyraft_model::{OrganizationId, RealmId};
+
+use crate::{
+    Db, Error, Source, Tx,
+    dependents::{BATCH, Rows},
+    doc,
+    source::args,
+    sql::statements,
+};
+
+statements! {
+    MARK = "INSERT INTO server_state (name, doc, ver) VALUES ($1, $2, $3) ON CONFLICT (name) DO NOTHING";
+    MARKED = "SELECT doc FROM server_state WHERE name >= 'deleted-organization/' AND name < 'deleted-organization0' \
+              ORDER BY name LIMIT 100";
+    UNMARK = "DELETE FROM server_state WHERE name = $1";
+}
+
+/// Deletes the first batch of the list, and leaves the rest to [`sweep`].
+pub(super) async fn begin(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Result<(), Error> {
+    if !delete_batch(tx, realm, id).await? {
+        tx.exec(MARK, args![name(realm, id), doc::write(&(realm, id))?, Tx::first_ver()]).await?;
+    }
+    Ok(())
+}
+
+/// Deletes the remaining member lists of up to 100 deleted organizations, one batch in each transaction.
+///
+/// # Errors
+/// [`Error::Unavailable`]; the next call continues the work.
+pub async fn sweep(db: &Db) -> Result<(), Error> {
+    for row in db.rows(MARKED, args![]).await? {
+        let (realm, id): (RealmId, OrganizationId) = doc::read(MARKED, &row, 0)?;
+        let (realm, id) = (&realm, &id);
+        while !db.write(async |tx| step(&tx, realm, id).await).await? {}
+    }
+    Ok(())
+}
+
+/// Returns whether the work is done.
+async fn step(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Result<bool, Error> {
+    // An import that replaced the realm may have brought the organization back, with a list of its own.
+    let is_done = super::find(tx, realm, id).await?.is_some() || delete_batch(tx, realm, id).await?;
+    if is_done {
+        tx.exec(UNMARK, args![name(realm, id)]).await?;
+    }
+    Ok(is_done)
+}
+
+/// Returns whether the list is empty now.
+async fn delete_batch(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Result<bool, Error> {
+    Ok(Rows::OrganizationMembers.delete(tx, realm, id.as_str(), BATCH).await? < BATCH)
+}
+
+fn name(realm: &RealmId, id: &OrganizationId) -> String {
+    format!("deleted-organization/{realm}/{id}")
+}

@@ -1,0 +1,215 @@
+//! Deletions of more rows than one batch, on every database.
+
+use keyraft_model::{Client, Group, Organization, Realm, RealmId, Role, UnixMs};
+use keyraft_store::{
+    Db, Error, Source as _, admin_events,
+    changes::{self, Kind},
+    clients,
+    dependents::{self, BATCH, Cursor, Owner},
+    events, groups, organizations, realms, roles, statements,
+};
+
+use crate::support;
+
+/// More than one batch of every kind.
+const USERS: usize = BATCH as usize + 100;
+
+/// Runs any statement and returns the number of its rows.
+async fn rows(db: &Db, text: String) -> usize {
+    let mut sql = statements()[0];
+    sql.text = text.leak();
+    db.write(async |tx| tx.rows(sql, Vec::new()).await.map(|rows| rows.len())).await.expect(sql.text)
+}
+
+async fn count(db: &Db, table: &str, realm: &str) -> usize {
+    rows(db, format!("SELECT 1 FROM {table} WHERE realm_id = '{realm}'")).await
+}
+
+/// Inserts one row for each of `number` users, whose id is `u`.
+async fn insert(db: &Db, table: &str, number: usize, values: &str) {
+    let numbers = format!(
+        "WITH RECURSIVE s (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < {number}) \
+         SELECT 'u' || CAST(n AS TEXT) AS u, n FROM s"
+    );
+    rows(db, format!("INSERT INTO {table} SELECT {values} FROM ({numbers}) AS numbers")).await;
+}
+
+/// A realm with `number` users.
+async fn realm(db: &Db, id: &str, number: usize) -> RealmId {
+    let realm = Realm { id: id.into(), realm: id.into(), ..Realm::default() };
+    db.write(async |tx| realms::insert(&tx, &realm).await).await.expect("inserts");
+    insert(db, "usr", number, &format!("'{id}', u, u, '', '', u, '', '', '', '', 1, true, true, '{{}}', 1"))
+        .await;
+    realm.id
+}
+
+/// Takes the pending changes and returns whether one drops all cached users.
+async fn drops_cached_users(db: &Db) -> bool {
+    let (all, _) = changes::list(db, &changes::Place::default(), 1_000).await.expect("reads");
+    let all: Vec<_> = all.into_iter().map(|row| row.change).collect();
+    changes::delete(db, &all).await.expect("deletes");
+    all.iter().any(|change| change.kind == Kind::Whole)
+}
+
+#[tokio::test]
+async fn dependent_rows_go_in_batches_that_invalidate_caches_and_can_start_over() {
+    for fresh in support::each().await {
+        let db = &fresh.db;
+        let (id, _) = (&realm(db, "r", USERS).await, realm(db, "other", 3).await);
+        let client = Client { id: "c".into(), client_id: "c".into(), ..Client::default() };
+        let role = Role { id: "of-c".into(), client: Some("c".into()), ..Role::default() };
+        let group = |id: &str, parent: &str| Group {
+            id: id.into(),
+            name: id.into(),
+            parent: Some(parent.into()),
+            ..Group::default()
+        };
+        db.write(async |tx| {
+            clients::insert(&tx, id, &client).await?;
+            roles::insert(&tx, id, &role).await?;
+            groups::insert(&tx, id, &group("child", "g")).await?;
+            groups::insert(&tx, id, &group("of-o", "o")).await
+        })
+        .await
+        .expect("inserts");
+        let (role, group, organization) = ("x".into(), "g".into(), "o".into());
+
+        for (owner, table, columns) in [
+            (Owner::Role(&role), "usr_role", "u, 'x'"),
+            (Owner::Group(&group), "usr_grp", "u, CASE WHEN n < 500 THEN 'g' ELSE 'child' END"),
+            (Owner::Client(&client.id), "consent", "u, 'c', '{}', 1"),
+            (Owner::Client(&client.id), "usr_role", "u, 'of-c'"),
+            (Owner::Organization(&organization), "usr_grp", "u, 'of-o'"),
+            (Owner::Organization(&organization), "org_invitation", "u, 'o', u, '', '', 1, '{}'"),
+        ] {
+            insert(db, table, USERS, &format!("'r', {columns}")).await;
+            insert(db, table, 3, &format!("'other', {columns}")).await;
+            drops_cached_users(db).await;
+            let elsewhere = count(db, table, "other").await;
+            let start = &Cursor::default();
+            let batch =
+                async || db.write(async |tx| dependents::delete_batch(&tx, id, owner, start).await).await;
+
+            assert!(batch().await.expect("deletes").is_some(), "{owner:?} {table}");
+            assert_eq!(count(db, table, "r").await, 100, "{owner:?} {table}");
+            assert!(drops_cached_users(db).await, "{owner:?} {table}");
+
+            assert_eq!(batch().await.expect("deletes"), None, "{owner:?} {table}");
+            assert_eq!((count(db, table, "r").await, count(db, table, "other").await), (0, elsewhere));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_role_is_deleted_with_many_holders_in_one_transaction() {
+    for fresh in support::each().await {
+        let db = &fresh.db;
+        let id = &realm(db, "r", 20_001).await;
+        insert(db, "usr_role", 20_001, "'r', u, 'x'").await;
+        insert(db, "usr_role", 3, "'r', u, 'kept'").await;
+
+        db.write(async |tx| roles::delete(&tx, id, &"x".into()).await).await.expect("deletes");
+
+        assert_eq!(count(db, "usr_role", "r").await, 3);
+    }
+}
+
+#[tokio::test]
+async fn member_list_of_a_deleted_organization_is_swept_unless_it_was_imported_again() {
+    for fresh in support::each().await {
+        let db = &fresh.db;
+        let id = &realm(db, "r", USERS).await;
+        for name in ["gone", "back"] {
+            insert(db, "usr_org", USERS, &format!("'r', '{name}', u, false")).await;
+            db.write(async |tx| organizations::delete(&tx, id, &name.into()).await).await.expect("deletes");
+        }
+        assert_eq!(count(db, "usr_org", "r").await, 200);
+        let back = Organization { id: "back".into(), ..Organization::default() };
+        db.write(async |tx| organizations::insert(&tx, id, &back).await).await.expect("inserts");
+
+        organizations::sweep(db).await.expect("sweeps");
+
+        assert_eq!(count(db, "usr_org", "r").await, 100);
+        assert_eq!(organizations::count_members(db, id, &back.id).await.expect("counts"), 100);
+        assert_eq!(rows(db, "SELECT 1 FROM server_state WHERE name LIKE 'deleted-%'".into()).await, 0);
+    }
+}
+
+#[tokio::test]
+async fn managed_members_are_found_across_pages() {
+    for fresh in support::each().await {
+        let db = &fresh.db;
+        let id = &realm(db, "r", USERS).await;
+        // In the order of their ids, a long run of unmanaged members comes between the managed ones.
+        insert(db, "usr_org", USERS, "'r', 'o', u, n = 1 OR n BETWEEN 300 AND 799").await;
+
+        let (mut found, mut next) = (Vec::new(), Some(String::new()));
+        while let Some(after) = next {
+            let (page, rest) =
+                organizations::managed_after(db, id, &"o".into(), &after).await.expect("reads");
+            assert!(page.len() <= organizations::MANAGED);
+            found.extend(page);
+            next = rest;
+        }
+
+        assert!(found.is_sorted_by(|a, b| a.as_str() < b.as_str()));
+        assert_eq!(found.len(), 501);
+    }
+}
+
+/// Tables and their rows. In `role_composite`, more than a batch share the first key column.
+const OF_REALM: [(&str, &str); 6] = [
+    ("usr_role", "u, 'x'"),
+    ("usr_naming", "u, n, '', '', ''"),
+    ("role_composite", "'x', u"),
+    ("org_invitation", "u, 'o', u, '', '', 1, '{}'"),
+    ("event", "u, n % 2, n, 'LOGIN', '', '', '', '{}'"),
+    ("admin_event", "u, n % 2, n, '{}'"),
+];
+
+async fn full_realm(db: &Db, id: &str, number: usize) -> RealmId {
+    let realm = realm(db, id, number).await;
+    for (table, columns) in OF_REALM {
+        insert(db, table, number, &format!("'{id}', {columns}")).await;
+    }
+    insert(db, "server_state", number, &format!("'sign-in/{id}/' || u, '{id}', 1")).await;
+    realm
+}
+
+#[tokio::test]
+async fn a_large_realm_is_deleted_completely_and_alone() {
+    for fresh in support::each().await {
+        let db = &fresh.db;
+        full_realm(db, "kept", 3).await;
+        let (swept, replaced) =
+            (&full_realm(db, "swept", 1_100).await, &full_realm(db, "replaced", 1_100).await);
+
+        db.write(async |tx| {
+            realms::delete(&tx, swept).await?;
+            realms::delete_whole(&tx, replaced).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+        .expect("deletes");
+        realms::sweep(db, swept).await.expect("sweeps");
+
+        for table in OF_REALM.map(|(table, _)| table).into_iter().chain(["usr"]) {
+            assert_eq!(rows(db, format!("SELECT 1 FROM {table}")).await, 3, "{table}");
+            assert_eq!(count(db, table, "kept").await, 3, "{table}");
+        }
+        assert_eq!(rows(db, "SELECT 1 FROM server_state WHERE name LIKE 'sign-in/%'".into()).await, 3);
+    }
+}
+
+#[tokio::test]
+async fn old_events_are_deleted_even_if_more_than_a_batch_share_one_time() {
+    for fresh in support::each().await {
+        let db = &fresh.db;
+        let id = &full_realm(db, "r", 1_100).await;
+
+        assert_eq!(events::delete_before(db, id, UnixMs(1)).await.expect("deletes"), 550);
+        assert_eq!(admin_events::delete_before(db, id, UnixMs(2)).await.expect("deletes"), 1_100);
+
+        assert_eq!((count(db, "event", "r").await, count(db, "admin_event", "r").await), (550, 0));
+    }
+}

@@ -1,0 +1,104 @@
+//! No statement writes or returns a number of rows that grows with the users, sessions or events.
+
+use keyraft_store::{migrate, statements};
+
+/// Tables that hold configuration. Nodes load them whole, so their size is limited by memory. Every other table,
+/// including any new one, counts as large.
+const SMALL: &str = "realm doomed_realm client client_role client_uses_scope client_scope scope_role realm_scope role \
+    role_composite grp grp_role flow authenticator_config required_action component org org_domain usr_count data_key \
+    cluster_epoch cluster_boot flush_position";
+
+/// Conditions that select one row, or the rows of one user or session or of a fixed number of them.
+const KEYS: [&str; 11] = [
+    "id = $",
+    "usr_id = $",
+    "usr_id IN ($",
+    "sid = $",
+    "sid IN ($",
+    "username = $",
+    "service_client_id = $",
+    "org_id = $2 AND email = $",
+    "prefix = $",
+    "server_state WHERE name = $",
+    "WHERE name = $1 AND ver = $",
+];
+
+/// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
+const ALLOWED: [(&str, &str); 10] = [
+    ("groups::COUNT_MEMBERS", COUNT),
+    ("organizations::COUNT_MEMBERS", COUNT),
+    ("search::SEARCH_COUNT", COUNT),
+    ("search::ATTRIBUTES_COUNT", COUNT),
+    ("search::PATTERNS_COUNT", COUNT),
+    ("namings::REALMS", "returns realms, and reads at most one naming of each"),
+    ("namings::OF_ANYBODY", "one row for each large import since the last round of the shortlist job"),
+    ("fences::FIND_OVER", "the fences of one user, and at most two for the realm and for each client"),
+    ("reap::DELETE_FENCE", "deletes one row by its key; the subquery stops at the first older session"),
+    ("reap::DELETE_FENCE_OF_USER", "deletes one row by its key; the subquery reads one user's sessions"),
+];
+const COUNT: &str = "a count that an administrator asks for; it returns one row and changes none";
+
+fn large_tables() -> Vec<String> {
+    let names = migrate::steps().into_iter().filter_map(|step| {
+        let (_, rest) = step.text.split_once("CREATE TABLE IF NOT EXISTS ")?;
+        rest.split_whitespace().next().map(str::to_owned)
+    });
+    names.filter(|name| !SMALL.split_whitespace().any(|small| small == name)).collect()
+}
+
+fn is_bounded(text: &str, large: &[String]) -> bool {
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ").replace("( ", "(");
+    let words: Vec<_> = text.split([' ', '(', ')', ',']).collect();
+    let is_large = words.windows(2).any(|pair| {
+        ["FROM", "JOIN", "UPDATE"].contains(&pair[0]) && large.iter().any(|name| name == pair[1])
+    });
+    !is_large || text.contains(" LIMIT ") || KEYS.iter().any(|key| text.contains(&format!(" {key}")))
+}
+
+#[test]
+fn every_statement_on_a_large_table_has_a_key_or_a_limit() {
+    let large = large_tables();
+    let unbounded = statements().into_iter().filter(|sql| !is_bounded(sql.text, &large));
+    let mut found: Vec<_> = unbounded
+        .map(|sql| {
+            let path: Vec<_> = sql.name.split("::").collect();
+            path[path.len() - 2..].join("::")
+        })
+        .collect();
+    let mut allowed: Vec<_> = ALLOWED.iter().map(|(name, _)| *name).collect();
+    found.sort_unstable();
+    allowed.sort_unstable();
+
+    assert_eq!(found, allowed);
+}
+
+#[test]
+fn bounds_check_rejects_statements_over_all_rows_of_an_owner() {
+    for text in [
+        "DELETE FROM usr_role WHERE realm_id = $1 AND role_id = $2",
+        "DELETE FROM event WHERE realm_id = $1",
+        "UPDATE usr SET enabled = false WHERE realm_id = $1",
+        "SELECT doc FROM consent WHERE realm_id = $1 AND client_id = $2",
+    ] {
+        assert!(!is_bounded(text, &large_tables()), "{text}");
+    }
+}
+
+#[test]
+fn deletes_cascade_only_from_one_user() {
+    for step in migrate::steps() {
+        for line in step.text.lines().filter(|line| line.contains("CASCADE")) {
+            assert!(line.contains("REFERENCES usr (realm_id, id)"), "{}: {line}", step.id);
+        }
+    }
+}
+
+/// Before v26.2, CockroachDB assumes that `OFFSET $n` keeps the minimum number of rows of its input
+/// (<https://github.com/cockroachdb/cockroach/pull/163500>). That is harmless for an input that may be empty.
+#[test]
+fn offsets_apply_only_to_inputs_that_may_be_empty() {
+    for sql in statements().into_iter().filter(|sql| sql.text.contains("OFFSET")) {
+        let always_has_rows = ["VALUES", "count(", "min(", "max(", "sum("];
+        assert!(!always_has_rows.iter().any(|word| sql.text.contains(word)), "{}", sql.name);
+    }
+}
