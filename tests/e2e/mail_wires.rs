@@ -49,6 +49,8 @@ async fn a_message_goes_under_tls_where_the_realm_says_so() -> Result<()> {
         let mail = mailbox.get(0).await?;
         assert!(mail.secret, "{mail:?}");
         assert_eq!(mail.login, "door s3cret");
+        // The server's own host is no fully qualified domain here.
+        assert_eq!(mail.from.split_once('@').map(|(_, domain)| domain), Some(mail.hello.as_str()));
     }
     Ok(())
 }
@@ -68,5 +70,18 @@ async fn a_server_that_nobody_vouches_for_gets_neither_message_nor_password() ->
     assert!(stripped.is_err_and(|error| error.to_string().contains("Failed to send email")));
     assert!(stranger.all().is_empty() && downgraded.all().is_empty());
     assert!(!keyraft.whole_log().contains("s3cret"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn ehlo_names_the_public_host_of_the_realm() -> Result<()> {
+    let (keyraft, mailbox) = (crate::keyraft().await?, Mailbox::start().await?);
+    let settings = json!({ "smtpServer": mailbox.settings(), "attributes": { "frontendUrl": "https://id.example.com/auth" } });
+    let realm = keyraft.realm("ehlo", settings).await?;
+    let alice = realm.person("alice").await?;
+
+    keyraft.admin(Method::PUT, &realm.path(&format!("/users/{}/send-verify-email", alice.id)), None).await?;
+
+    assert_eq!(mailbox.get(0).await?.hello, "id.example.com");
     Ok(())
 }

@@ -23,6 +23,8 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// A message as it arrived.
 #[derive(Clone, Debug, Default)]
 pub struct Mail {
+    /// The name that the client gave in its last `EHLO`.
+    pub hello: String,
     /// The sender of the envelope.
     pub from: String,
     /// The receivers of the envelope.
@@ -227,6 +229,9 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> Talk<'a, S> {
         }
         while let Some(line) = self.line().await? {
             let verb = line.split_whitespace().next().unwrap_or_default().to_uppercase();
+            if verb == "EHLO" {
+                line.split_whitespace().nth(1).unwrap_or_default().clone_into(&mut self.mail.hello);
+            }
             let answer = match verb.as_str() {
                 "EHLO" if offers_tls => "250-mailbox\r\n250-8BITMIME\r\n250 STARTTLS",
                 "EHLO" => "250-mailbox\r\n250-8BITMIME\r\n250 AUTH PLAIN",
@@ -269,7 +274,8 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> Talk<'a, S> {
             self.mail.raw.push_str(line.strip_prefix('.').unwrap_or(&line));
             self.mail.raw.push('\n');
         }
-        let next = Mail { login: self.mail.login.clone(), secret: self.mail.secret, ..Mail::default() };
+        let (hello, login) = (self.mail.hello.clone(), self.mail.login.clone());
+        let next = Mail { hello, login, secret: self.mail.secret, ..Mail::default() };
         let whole = std::mem::replace(&mut self.mail, next);
         self.kept.lock().unwrap_or_else(PoisonError::into_inner).push(whole);
         Ok(())

@@ -55,7 +55,11 @@ pub(crate) async fn verify(cx: Context) -> Result<Reply, Error> {
     let t = texts(&cx, &record.user);
     let link = MailedLink { href: &href, lifespan };
     let letter = Letter::verify_email(&t, cx.realm.realm.title(), link);
-    match cx.core.send_mail(&cx.realm, &message(&asked.address, letter)).await {
+    match cx
+        .core
+        .send_mail(&cx.realm, cx.origin.realm_base(&cx.realm.realm), &message(&asked.address, letter))
+        .await
+    {
         Ok(()) => Ok(Reply::Nothing),
         Err(_) => Err(failed("Failed to send verify email".to_owned())),
     }
@@ -73,7 +77,8 @@ pub(crate) async fn test_connection(cx: Context) -> Result<Reply, Error> {
     };
     let letter = Letter::test(&texts(&cx, &cx.asker.user.user));
     let smtp = Smtp::of(&settings).map_err(|_| not_sent())?;
-    cx.core.mail.send(&cx.realm.realm.id, &smtp, &message(&address, letter)).await.map_err(|_| not_sent())?;
+    let (realm, base) = (&cx.realm.realm.id, cx.origin.realm_base(&cx.realm.realm));
+    cx.core.mail.send(realm, base, &smtp, &message(&address, letter)).await.map_err(|_| not_sent())?;
     Ok(Reply::Nothing)
 }
 
@@ -159,7 +164,11 @@ impl Asked {
         let t = texts(cx, &record.user);
         let link = MailedLink { href: &href, lifespan };
         let letter = Letter::execute_actions(&t, cx.realm.realm.title(), &actions, link);
-        match cx.core.send_mail(&cx.realm, &message(&self.address, letter)).await {
+        match cx
+            .core
+            .send_mail(&cx.realm, cx.origin.realm_base(&cx.realm.realm), &message(&self.address, letter))
+            .await
+        {
             Ok(()) => Ok(Reply::Nothing),
             Err(error) => Err(failed(format!("Failed to send execute actions email: {error}"))),
         }

@@ -22,6 +22,7 @@ pub use smtp::Smtp;
 use self::{connect::Connector, permits::Permits};
 use crate::{
     Core, RealmView,
+    error::chain,
     outbound::{Egress, Guard},
 };
 
@@ -108,21 +109,24 @@ impl Mailer {
         Self { connector: Connector { guard, egress }, permits: Arc::default() }
     }
 
-    /// Sends a realm's message through a server.
+    /// Sends a realm's message through a server. `public_url` is the realm's base URL, whose host goes into `EHLO`.
     ///
     /// # Errors
     /// [`MailError`]; the reason of a [`MailError::Transport`] is in the log.
     pub fn send<'a>(
         &'a self,
         realm: &'a RealmId,
+        public_url: &'a str,
         smtp: &'a Smtp,
         message: &'a Message,
     ) -> BoxFuture<'a, Result<(), MailError>> {
         Box::pin(async move {
             let (envelope, formatted) = compose(smtp, message)?;
             let _permit = self.permits.take(realm).ok_or(MailError::Busy)?;
+            let hello = smtp.hello_name(public_url);
             let sent =
-                tokio::time::timeout(DEADLINE, smtp.deliver(&self.connector, &envelope, &formatted)).await;
+                tokio::time::timeout(DEADLINE, smtp.deliver(&self.connector, &hello, &envelope, &formatted))
+                    .await;
             let error = match sent {
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(error)) => Some(error),
@@ -141,9 +145,14 @@ impl Core {
     ///
     /// # Errors
     /// As [`Mailer::send`].
-    pub async fn send_mail(&self, realm: &RealmView, message: &Message) -> Result<(), MailError> {
+    pub async fn send_mail(
+        &self,
+        realm: &RealmView,
+        public_url: &str,
+        message: &Message,
+    ) -> Result<(), MailError> {
         let smtp = Smtp::of(&realm.realm.smtp_server)?;
-        self.mail.send(&realm.realm.id, &smtp, message).await
+        self.mail.send(&realm.realm.id, public_url, &smtp, message).await
     }
 }
 
@@ -170,16 +179,6 @@ fn compose(smtp: &Smtp, message: &Message) -> Result<(Envelope, Vec<u8>), MailEr
 /// Refuses what would end a header and begin another one (CWE-93).
 fn header(name: &'static str, text: &str) -> Result<(), MailError> {
     if text.chars().any(char::is_control) { Err(MailError::Header(name)) } else { Ok(()) }
-}
-
-fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        text = format!("{text}: {cause}");
-        source = cause.source();
-    }
-    text
 }
 
 #[cfg(test)]

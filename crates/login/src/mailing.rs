@@ -59,7 +59,9 @@ pub(crate) async fn send(
     letter: Letter,
 ) -> Result<(), MailError> {
     let message = message(to.to_owned(), letter);
-    let sent = journey.core().send_mail(&journey.browser.realm, &message).await;
+    let realm = &journey.browser.realm;
+    let sent =
+        journey.core().send_mail(realm, journey.browser.origin.realm_base(&realm.realm), &message).await;
     journey.core().events.emit(&event(journey, kind, user, sent.is_ok()));
     sent
 }
@@ -72,6 +74,7 @@ pub(crate) fn send_reset_later(journey: &Journey, user: &UserRecord, to: String,
     let (token, lifespan) = token(journey, Purpose::ResetCredentials, user);
     let (url, t) = (journey.url("action-token", Some(execution), false), view::texts_for(journey, user));
     let (user, ip) = (user.user.id.clone(), journey.browser.origin.client_ip);
+    let base = journey.browser.origin.realm_base(&realm.realm).to_owned();
     tokio::spawn(async move {
         let key = match core.may_send_reset_mail(&realm, &user, ip).await {
             Ok(true) => token.sign(&core, &realm).await,
@@ -82,7 +85,7 @@ pub(crate) fn send_reset_later(journey: &Journey, user: &UserRecord, to: String,
             Ok(key) => {
                 let link = MailedLink { href: &with_key(&url, &key), lifespan };
                 let letter = Letter::reset_password(&t, realm.realm.title(), link);
-                core.send_mail(&realm, &message(to, letter)).await.map_err(|error| error.to_string())
+                core.send_mail(&realm, &base, &message(to, letter)).await.map_err(|error| error.to_string())
             }
             Err(error) => Err(error.to_string()),
         };

@@ -167,7 +167,10 @@ async fn send(
     let link = MailedLink { href: &href, lifespan: invitation.expires.since(invitation.sent) };
     let letter = Letter::invitation(&t, &organization.name, link);
     told_of(&invitation);
-    let sent = cx.core.send_mail(&cx.realm, &message(&invitation.email, letter)).await;
+    let sent = cx
+        .core
+        .send_mail(&cx.realm, cx.origin.realm_base(&cx.realm.realm), &message(&invitation.email, letter))
+        .await;
     sent.map_err(|_| failed("Failed to send invite email".to_owned()))?;
     cx.core.keep_invitation(&cx.realm, &invitation, former).await?;
     Ok(Reply::Nothing)

@@ -38,19 +38,18 @@ impl Connector {
         &self,
         host: &str,
         port: u16,
+        hello: &ClientId,
         implicit_tls: bool,
     ) -> Result<AsyncSmtpConnection, Cause> {
-        let hello = ClientId::default();
         if let Some(mut stream) = self.tunnel(host, port).await? {
             if implicit_tls {
                 stream = tunnel::encrypt(stream, host, &self.egress.roots).await?;
             }
-            return Ok(AsyncSmtpConnection::connect_with_transport(Box::new(Tunnel(stream)), &hello).await?);
+            return Ok(AsyncSmtpConnection::connect_with_transport(Box::new(Tunnel(stream)), hello).await?);
         }
         let addresses = self.guard.resolve(host, port, UrlSource::SmtpServer).await?;
         let tls = implicit_tls.then(|| self.tls(host)).transpose()?;
-        Ok(AsyncSmtpConnection::connect_tokio1(addresses.as_slice(), Some(CONNECT), &hello, tls, None)
-            .await?)
+        Ok(AsyncSmtpConnection::connect_tokio1(addresses.as_slice(), Some(CONNECT), hello, tls, None).await?)
     }
 
     /// Parameters that verify a certificate for `host` against the system's CAs and the operator's.

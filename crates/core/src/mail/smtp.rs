@@ -94,16 +94,29 @@ impl Smtp {
         Ok(Self { host, port, from, reply_to, envelope_from, security, login, allows_utf8 })
     }
 
+    /// The name for `EHLO`, which should be a fully qualified domain (RFC 5321 section 4.1.4); relays refuse `localhost`
+    /// and `[127.0.0.1]`. It is the host of the public URL if that is one, and otherwise the sender's domain.
+    pub(super) fn hello_name(&self, public_url: &str) -> ClientId {
+        let url = url::Url::parse(public_url).ok();
+        let host = url.as_ref().and_then(url::Url::domain).map(|host| host.trim_end_matches('.'));
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-.".contains(&byte);
+        let host =
+            host.filter(|host| host.contains('.') && host.len() <= 253 && host.bytes().all(is_allowed));
+        ClientId::Domain(host.unwrap_or(self.envelope_from.domain()).to_owned())
+    }
+
     /// Sends one message. The server's certificate is verified against the configured host name.
     pub(super) async fn deliver(
         &self,
         connector: &Connector,
+        hello: &ClientId,
         envelope: &Envelope,
         message: &[u8],
     ) -> Result<(), Cause> {
-        let mut connection = connector.connect(&self.host, self.port, self.security == Security::Tls).await?;
+        let mut connection =
+            connector.connect(&self.host, self.port, hello, self.security == Security::Tls).await?;
         if self.security == Security::StartTls {
-            connection.starttls(connector.tls(&self.host)?, &ClientId::default()).await?;
+            connection.starttls(connector.tls(&self.host)?, hello).await?;
         }
         if let Some((user, password)) = &self.login {
             let credentials = Credentials::new(user.clone(), password.expose().to_owned());

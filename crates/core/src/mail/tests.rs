@@ -99,8 +99,25 @@ async fn a_server_that_is_not_there_is_a_failure_and_not_a_wait() {
     let smtp = Smtp::of(&settings(&[("port", "1")])).expect("settings");
 
     let sent = Mailer::new(Guard::new(|_| false), Egress::default())
-        .send(&"shop".into(), &smtp, &message("hello"))
+        .send(&"shop".into(), "https://id.example", &smtp, &message("hello"))
         .await;
 
     assert!(matches!(sent, Err(MailError::Transport(_))), "{sent:?}");
+}
+
+#[test]
+fn ehlo_names_the_public_host_or_else_the_domain_of_the_sender() {
+    let smtp = Smtp::of(&settings(&[("envelopeFrom", "bounces@sender.example")])).expect("settings");
+
+    for (url, expected) in [
+        ("https://ID.example.com:8443/auth", "id.example.com"),
+        ("https://bücher.example.", "xn--bcher-kva.example"),
+        ("http://localhost:8080", "sender.example"),
+        ("http://127.0.0.1:8080", "sender.example"),
+        ("http://[::1]", "sender.example"),
+        ("http://my_host.example", "sender.example"),
+        ("not a URL", "sender.example"),
+    ] {
+        assert_eq!(smtp.hello_name(url).to_string(), expected, "{url}");
+    }
 }
