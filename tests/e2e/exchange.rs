@@ -145,3 +145,26 @@ async fn introspection_does_not_widen_a_narrowed_token() -> Result<()> {
     assert_eq!((&told["aud"], &told["resource_access"]), (&json!("orders"), &Value::Null), "{told}");
     Ok(())
 }
+
+#[tokio::test]
+async fn an_actor_token_must_be_a_valid_access_token() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("exchange", json!({})).await?;
+    let (shop, alice) = (service(&realm, "shop", &[]).await?, realm.person("alice").await?);
+    let (subject, actor) =
+        (shop.sign_in(&alice).await?, shop.token(&[("grant_type", "client_credentials")]).await?);
+    let (subject, actor) = (subject.text("access_token")?, actor.text("access_token")?);
+    let valid = [("actor_token", actor), ("actor_token_type", ACCESS_TOKEN)];
+
+    assert_eq!(exchange(&shop, subject, &valid).await?.status, 200);
+    for form in [
+        &[("actor_token", "garbage"), valid[1]][..],
+        &[valid[0]],
+        &[valid[0], ("actor_token_type", REFRESH.1)],
+    ] {
+        assert_eq!(exchange(&shop, subject, form).await?.refusal(), (400, "invalid_request"), "{form:?}");
+    }
+    shop.post("revoke", &[("token", actor)]).await?;
+    assert_eq!(exchange(&shop, subject, &valid).await?.refusal(), (400, "invalid_request"));
+    Ok(())
+}

@@ -17,6 +17,7 @@ mod apply;
 mod authority;
 mod back_channel;
 mod bad_rows;
+mod client_jwts;
 mod client_policies;
 mod code;
 mod commands;

@@ -103,7 +103,7 @@ impl Core {
         let keys = view.keys.verifying(Algorithm::HS512);
         let Ok(verified) = jose::verify(keys, &[Algorithm::HS512], token) else { return Ok(None) };
         let text = |name: &str| verified.claims.get(name).and_then(Value::as_str).unwrap_or_default();
-        let end = verified.claims.get("exp").and_then(Value::as_i64).unwrap_or(0);
+        let end = verified.claims.get("exp").and_then(jose::numeric_date).unwrap_or(0);
         if text("iss") != issuer || (end != 0 && end <= now) {
             return Ok(None);
         }

@@ -125,7 +125,7 @@ pub(crate) async fn proof_at(
     let now = oidc.core.sessions.view().await?.now().secs();
     let (thumbprint, claims) = signed(proof)?;
     let text = |name: &str| claims.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
-    let issued = claims.get("iat").and_then(seconds);
+    let issued = claims.get("iat").and_then(jose::numeric_date);
     let (Some(jti), Some(htm), Some(htu), Some(issued)) = (text("jti"), text("htm"), text("htu"), issued)
     else {
         return Err(ProofError::Incomplete);
@@ -155,12 +155,6 @@ pub(crate) async fn proof_at(
         return Err(ProofError::Reused);
     }
     Ok(Some(thumbprint))
-}
-
-/// The whole seconds of a time, which may have a fraction (RFC 7519 section 2).
-#[expect(clippy::cast_possible_truncation, reason = "it saturates, and such a time is refused")]
-fn seconds(time: &Value) -> Option<i64> {
-    time.as_f64().map(|secs| secs as i64)
 }
 
 /// The claims of a proof that the key in its own header signed, with that key's thumbprint.

@@ -15,6 +15,7 @@ pub mod client_auth;
 mod client_home;
 mod client_keys;
 mod client_policies;
+mod client_times;
 mod code;
 mod cors;
 pub(crate) mod device;

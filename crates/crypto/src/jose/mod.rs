@@ -8,6 +8,7 @@ mod half_hash;
 mod json;
 mod jwks;
 mod jws;
+mod numeric_date;
 #[cfg(test)]
 mod tests;
 
@@ -15,3 +16,4 @@ pub use half_hash::half_hash;
 pub use json::parse_object;
 pub use jwks::parse_jwks;
 pub use jws::{Header, HeaderFields, MAX_TOKEN_BYTES, Unverified, Verified, decode_unverified, sign, verify};
+pub use numeric_date::numeric_date;

@@ -1,8 +1,8 @@
 //! Request objects (RFC 9101, OpenID Connect Core section 6): what a client asks for, in a token of its own that it may
 //! sign.
 //!
-//! What the object says counts more than the parameters around it. Only the client and the response type may not
-//! differ: the first says whose keys and settings hold, the second in which flow the answer travels.
+//! The object's claims override the parameters around it, except that the client and the response type may not differ.
+//! If the client must send signed objects, most outer parameters are ignored (RFC 9101 section 6.3).
 
 use keyraft_core::outbound::{OutboundError, UrlSource};
 use keyraft_crypto::{jose, keys::Algorithm};
@@ -13,9 +13,14 @@ use serde_json::{Map, Value};
 use crate::Oidc;
 use crate::asked::Asked;
 use crate::client_keys::{self, SYMMETRIC};
+use crate::client_times::Times;
 
 /// The setting that is content with a request that was pushed.
 const BY_ADDRESS: &str = "request_uri only";
+
+/// The outer parameters that count even for a client that must sign: OpenID Connect Core section 6.1 requires the first
+/// three outside the object and lets the object omit them, and the others carry it.
+const OUTER: [&str; 5] = ["client_id", "response_type", "scope", "request", "request_uri"];
 
 /// How far the client's clock may be off.
 const SKEW_SECS: i64 = 15;
@@ -41,6 +46,9 @@ pub enum RequestObjectError {
     /// Too old, or of the future (RFC 7519 sections 4.1.4 and 4.1.5).
     #[error("The request object is not active")]
     NotActive,
+    /// It was signed for another authorization server (RFC 7519 section 4.1.3).
+    #[error("Invalid parameter in the 'request' object: aud")]
+    Audience,
     /// Something behind us failed.
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
@@ -135,6 +143,16 @@ fn due(client: &Client) -> &str {
     client.attribute("request.object.required").unwrap_or_default()
 }
 
+/// The only algorithm that the client's objects may have.
+fn due_algorithm(client: &Client) -> Option<&str> {
+    client.attribute("request.object.signature.alg").filter(|due| !due.is_empty())
+}
+
+/// Whether the client's settings allow only requests in signed objects.
+fn must_sign(client: &Client) -> bool {
+    check_due(client, Sent::Plain).is_err() && due_algorithm(client).is_some_and(|due| due != "none")
+}
+
 /// How a request came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sent {
@@ -182,8 +200,7 @@ async fn read(
 ) -> Result<Map<String, Value>, RequestObjectError> {
     let unverified = jose::decode_unverified(object).map_err(|_| RequestObjectError::Signature)?;
     let named = unverified.header.alg();
-    let due = client.attribute("request.object.signature.alg").filter(|due| !due.is_empty());
-    if due.is_some_and(|due| due != named) {
+    if due_algorithm(client).is_some_and(|due| due != named) {
         return Err(RequestObjectError::Algorithm);
     }
     check_times(&unverified.claims, oidc.core.sessions.view().await?.now().secs())?;
@@ -199,14 +216,29 @@ async fn read(
             .unwrap_or_default()
     };
     let verified = jose::verify(&keys, &[algorithm], object).map_err(|_| RequestObjectError::Signature)?;
+    check_audience(&verified.claims, &asked.issuer)?;
     Ok(verified.claims)
 }
 
-/// Whoever sets a time means it.
+/// Prevents replay of an object that the client signed for another server. `aud` is optional, and may name an endpoint.
+fn check_audience(claims: &Map<String, Value>, issuer: &str) -> Result<(), RequestObjectError> {
+    let is_own = |audience: &Value| {
+        let rest = audience.as_str().and_then(|audience| audience.strip_prefix(issuer));
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    let is_accepted = match claims.get("aud") {
+        None | Some(Value::Null) => true,
+        Some(Value::Array(list)) => list.iter().any(is_own),
+        Some(one) => is_own(one),
+    };
+    if is_accepted { Ok(()) } else { Err(RequestObjectError::Audience) }
+}
+
+/// Checks `exp` and `nbf`, which are optional.
 fn check_times(claims: &Map<String, Value>, now: i64) -> Result<(), RequestObjectError> {
-    let time = |name: &str| claims.get(name).and_then(Value::as_i64);
-    let is_over = time("exp").is_some_and(|exp| exp.saturating_add(SKEW_SECS) <= now);
-    let is_early = time("nbf").is_some_and(|nbf| nbf.saturating_sub(SKEW_SECS) > now);
+    let times = Times::of(claims).ok_or(RequestObjectError::NotActive)?;
+    let is_over = times.exp.is_some_and(|exp| exp.saturating_add(SKEW_SECS) <= now);
+    let is_early = times.nbf.is_some_and(|nbf| nbf.saturating_sub(SKEW_SECS) > now);
     if is_over || is_early { Err(RequestObjectError::NotActive) } else { Ok(()) }
 }
 
@@ -224,7 +256,9 @@ fn merge(
         return Err(RequestObjectError::Nested);
     }
     let kind = claims.get("response_type").zip(params.get("response_type"));
-    let kept = params.iter().filter(|(name, _)| !claims.contains_key(*name));
+    // Prevents parameter injection: the signature does not cover what is added to the URL.
+    let counts = |name: &str| !must_sign(client) || OUTER.contains(&name);
+    let kept = params.iter().filter(|(name, _)| !claims.contains_key(*name) && counts(name));
     let kept = kept.map(|(name, value)| (name.to_owned(), value.to_owned()));
     let said: Vec<_> = claims.iter().map(|(name, value)| (name.clone(), text(value))).collect();
     Ok(Unpacked {

@@ -18,6 +18,7 @@ use super::{ClientAuthError, find, secret};
 use crate::Oidc;
 use crate::asked::Asked;
 use crate::client_keys::{self, SYMMETRIC};
+use crate::client_times::Times;
 
 /// How far the client's clock may be off.
 const SKEW_SECS: i64 = 15;
@@ -127,7 +128,7 @@ pub(super) async fn authenticate(
         _ => return Err(ClientAuthError::WrongProof),
     };
     let now = oidc.core.sessions.view().await?.now().secs();
-    check_audience(&claims, &[&asked.issuer, &token_endpoint(&asked.issuer)])?;
+    check_audience(&claims, &audiences(&asked.issuer).each_ref().map(String::as_str))?;
     let (jti, lifespan) = check_times(&client.client, &claims, now)?;
     let key = OnceKey {
         kind: OnceKind::ClientAssertion,
@@ -141,8 +142,13 @@ pub(super) async fn authenticate(
     Ok(client)
 }
 
-fn token_endpoint(issuer: &str) -> String {
-    format!("{issuer}/protocol/openid-connect/token")
+/// The issuer, and its token, PAR (RFC 9126 section 2) and introspection endpoints, as in Keycloak.
+///
+/// Dynamic back-channel URLs are left out. They follow the `Host` header, so another server could replay an assertion
+/// that was made for it.
+fn audiences(issuer: &str) -> [String; 4] {
+    let endpoint = |name: &str| format!("{issuer}/protocol/openid-connect/{name}");
+    [issuer.to_owned(), endpoint("token"), endpoint("ext/par/request"), endpoint("token/introspect")]
 }
 
 /// The algorithms that a client may use: the one of its settings, else all of the kind.
@@ -198,19 +204,19 @@ fn check_times<'c>(
     claims: &'c Map<String, Value>,
     now: i64,
 ) -> Result<(&'c str, DurationMs), AssertionError> {
-    let number = |name: &str| claims.get(name).and_then(Value::as_i64);
-    let exp = number("exp").filter(|exp| *exp > 0).ok_or(AssertionError::NoExp)?;
+    let times = Times::of(claims).ok_or(AssertionError::NotActive)?;
+    let exp = times.exp.filter(|exp| *exp > 0).ok_or(AssertionError::NoExp)?;
     let jti = claims
         .get("jti")
         .and_then(Value::as_str)
         .filter(|jti| !jti.is_empty())
         .ok_or(AssertionError::NoJti)?;
     if exp.saturating_add(SKEW_SECS) <= now
-        || number("nbf").is_some_and(|nbf| nbf.saturating_sub(SKEW_SECS) > now)
+        || times.nbf.is_some_and(|nbf| nbf.saturating_sub(SKEW_SECS) > now)
     {
         return Err(AssertionError::NotActive);
     }
-    if number("iat").is_some_and(|iat| iat.saturating_sub(SKEW_SECS) > now) {
+    if times.iat.is_some_and(|iat| iat.saturating_sub(SKEW_SECS) > now) {
         return Err(AssertionError::FromTheFuture);
     }
     let left = exp.saturating_sub(now);
@@ -228,9 +234,9 @@ fn max_lifespan_secs(client: &Client) -> i64 {
 
 /// The earliest time at which [`check_times`] accepts the assertion. `iat` and `nbf` are optional, so `exp` counts too.
 fn usable_from(client: &Client, claims: &Map<String, Value>) -> UnixMs {
-    let bounds = [("iat", SKEW_SECS), ("nbf", SKEW_SECS), ("exp", max_lifespan_secs(client))];
-    let times =
-        bounds.iter().filter_map(|(name, ahead)| Some(claims.get(*name)?.as_i64()?.saturating_sub(*ahead)));
+    let Times { exp, nbf, iat } = Times::of(claims).unwrap_or_default();
+    let bounds = [(iat, SKEW_SECS), (nbf, SKEW_SECS), (exp, max_lifespan_secs(client))];
+    let times = bounds.into_iter().filter_map(|(time, ahead)| Some(time?.saturating_sub(ahead)));
     UnixMs::from_secs(times.max().unwrap_or(0))
 }
 

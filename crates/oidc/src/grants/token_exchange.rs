@@ -45,6 +45,10 @@ pub enum ExchangeError {
     SubjectType,
     #[error("Invalid token")]
     Subject,
+    #[error("Parameter 'actor_token' supports access tokens only")]
+    ActorType,
+    #[error("Invalid actor token")]
+    Actor,
     #[error("requested_token_type unsupported")]
     RequestedType,
     #[error("Refresh token not valid as requested_token_type because creating a new session is needed")]
@@ -87,7 +91,7 @@ impl ExchangeError {
     /// The word of its event.
     pub(crate) const fn word(&self) -> &'static str {
         match self {
-            Self::Subject => "invalid_token",
+            Self::Subject | Self::Actor => "invalid_token",
             Self::NotForClient => "not_allowed",
             Self::PublicClient => "invalid_client",
             Self::UnknownAudience => "client_not_found",
@@ -118,10 +122,9 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     }
     let view = oidc.core.sessions.view().await?;
     let now = view.now();
-    let verify = |kind| oidc.signatures.verify(kind, &asked.realm, &asked.issuer, presented, now);
-    let token = verify(verify::Kind::Access).or_else(|_| verify(verify::Kind::BoundAccess));
-    let token = token.map_err(|_| ExchangeError::Subject)?;
+    let token = access_token(&request, presented, now).ok_or(ExchangeError::Subject)?;
     let live = behind(&request, &view, &token).await?;
+    check_actor(&request, &view).await?;
     drop(view);
     request.about.get_or_init(|| live.user.user.id.clone());
     if client.client.public_client {
@@ -180,12 +183,35 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     })
 }
 
+/// An access token of this realm that has not expired.
+fn access_token(request: &Redemption<'_>, presented: &str, now: UnixMs) -> Option<Arc<Token>> {
+    let Redemption { oidc, asked, .. } = request;
+    let verify = |kind| oidc.signatures.verify(kind, &asked.realm, &asked.issuer, presented, now);
+    verify(verify::Kind::Access).or_else(|_| verify(verify::Kind::BoundAccess)).ok()
+}
+
 /// Those behind the subject token, if it still counts.
 async fn behind(request: &Redemption<'_>, view: &View, token: &Token) -> Result<live::Live, GrantError> {
     live::check(request.oidc, &request.asked.realm, view, token).await.map_err(|dead| match dead {
         live::Dead::Failure(error) => error.into(),
         _ => ExchangeError::Subject.into(),
     })
+}
+
+/// Validates `actor_token` (RFC 8693 section 2.1). As in Keycloak, it has no effect on the token that is issued.
+async fn check_actor(request: &Redemption<'_>, view: &View) -> Result<(), GrantError> {
+    let Some(presented) = request.params.standard("actor_token") else { return Ok(()) };
+    let kind =
+        request.params.standard("actor_token_type").ok_or(ExchangeError::Missing("actor_token_type"))?;
+    if Issued::named(kind) != Some(Issued::AccessToken) {
+        return Err(ExchangeError::ActorType.into());
+    }
+    let token = access_token(request, presented, view.now()).ok_or(ExchangeError::Actor)?;
+    match live::check(request.oidc, &request.asked.realm, view, &token).await {
+        Ok(_) if dpop::confirm(&token, request.key).is_ok() => Ok(()),
+        Err(live::Dead::Failure(error)) => Err(error.into()),
+        Ok(_) | Err(_) => Err(ExchangeError::Actor.into()),
+    }
 }
 
 /// An exchange must not free a token of its key: its own client asks, with a proof, and the new one is bound again.

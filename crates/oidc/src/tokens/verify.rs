@@ -164,7 +164,7 @@ impl Token {
 
     /// A claim that is a whole number.
     pub fn number(&self, name: &str) -> Option<i64> {
-        self.claims.get(name)?.as_i64()
+        jose::numeric_date(self.claims.get(name)?)
     }
 
     /// A claim that is one text or a list of them.
@@ -212,7 +212,7 @@ impl Token {
         let has_begun = self.number("nbf").is_none_or(|nbf| nbf <= now.secs());
         let lives = match self.claims.get("exp") {
             None => self.text("typ") == Some("Offline"),
-            Some(exp) => exp.as_i64().is_some_and(|exp| now.secs() < exp),
+            Some(exp) => jose::numeric_date(exp).is_some_and(|exp| now.secs() < exp),
         };
         has_begun && lives
     }
