@@ -210,3 +210,56 @@ async fn subjects_are_public_again_unless_a_new_description_says_otherwise() -> 
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_client_cannot_choose_its_secret() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("registering", json!({})).await?;
+    let token = initial(&keyraft, &realm, 1).await?;
+    let mut metadata = json!({ "redirect_uris": [REDIRECT], "client_secret": "chosen" });
+    let made = ask(&realm, (Method::POST, "openid-connect"), &token, &metadata).await?;
+    let (path, own) =
+        (format!("openid-connect/{}", made.text("client_id")?), made.text("registration_access_token")?);
+    metadata["client_id"] = made.body["client_id"].clone();
+
+    let chosen = ask(&realm, (Method::PUT, &path), own, &metadata).await?;
+    metadata["client_secret"] = made.body["client_secret"].clone();
+    let repeated = ask(&realm, (Method::PUT, &path), own, &metadata).await?;
+
+    assert_ne!(made.text("client_secret")?, "chosen");
+    assert_eq!(chosen.refusal(), (400, "invalid_client_metadata"));
+    assert_eq!(repeated.text("client_secret")?, made.text("client_secret")?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_update_keeps_repeated_metadata_and_deletes_omitted_metadata() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("registering", json!({})).await?;
+    let token = initial(&keyraft, &realm, 2).await?;
+    let mut least = json!({ "redirect_uris": [REDIRECT] });
+    let url = |path: &str| format!("https://app.example/{path}");
+    let most = json!({
+        "redirect_uris": [REDIRECT], "client_name": "App", "client_name#ja-Jpan-JP": "ignored", "client_uri": url(""),
+        "logo_uri": url("logo"), "policy_uri": url("policy"), "tos_uri": url("tos"), "jwks_uri": url("jwks"),
+        "request_uris": [url("request")], "post_logout_redirect_uris": [url("bye")],
+        "backchannel_logout_uri": url("back"), "frontchannel_logout_uri": url("front"),
+        "token_endpoint_auth_method": "client_secret_post", "id_token_signed_response_alg": "PS256",
+        "authorization_signed_response_alg": "PS256", "dpop_bound_access_tokens": true,
+    });
+    let plain = ask(&realm, (Method::POST, "openid-connect"), &token, &least).await?;
+    let made = ask(&realm, (Method::POST, "openid-connect"), &token, &most).await?;
+    let path = format!("openid-connect/{}", made.text("client_id")?);
+    least["client_id"] = made.body["client_id"].clone();
+
+    let repeated =
+        ask(&realm, (Method::PUT, &path), made.text("registration_access_token")?, &made.body).await?;
+    let reduced =
+        ask(&realm, (Method::PUT, &path), repeated.text("registration_access_token")?, &least).await?;
+
+    for (name, value) in most.as_object().into_iter().flatten().filter(|(name, _)| !name.contains('#')) {
+        assert_eq!(&repeated.body[name], value, "{name}");
+        assert_eq!(reduced.body[name], plain.body[name], "{name}");
+    }
+    Ok(())
+}

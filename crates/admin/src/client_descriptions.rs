@@ -27,7 +27,7 @@ pub(crate) const ALGORITHMS: [(&str, &str); 7] = [
 ];
 
 /// Other members of a description that become attributes as they are.
-const ATTRIBUTES: [(&str, &str); 7] = [
+pub(crate) const ATTRIBUTES: [(&str, &str); 7] = [
     ("logo_uri", "logoUri"),
     ("policy_uri", "policyUri"),
     ("tos_uri", "tosUri"),
@@ -75,7 +75,6 @@ pub(crate) fn client(given: &Rest) -> Value {
     }
     let method = text("token_endpoint_auth_method").unwrap_or("client_secret_basic");
     put("clientAuthenticatorType", Some(json!(authenticator(method))));
-    put("secret", text("client_secret").map(Value::from));
     put("redirectUris", list("redirect_uris").map(|uris| json!(uris)));
     let responses: Vec<&str> = match list("response_types") {
         Some(types) => types.iter().filter_map(Value::as_str).flat_map(str::split_whitespace).collect(),

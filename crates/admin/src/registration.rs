@@ -188,9 +188,14 @@ impl Desk {
             read => read?,
         };
         Ok(match self.words {
-            Words::Keycloak => {
-                Given { client: read, subject_type: None, sector: None, is_named: false, openid: false }
-            }
+            Words::Keycloak => Given {
+                client: read,
+                secret: None,
+                subject_type: None,
+                sector: None,
+                is_named: false,
+                openid: false,
+            },
             Words::OpenIdConnect => {
                 described::check(&read)?;
                 let subject_type = Some(body::text(&read, "subject_type").unwrap_or("public").to_owned());
@@ -201,7 +206,8 @@ impl Desk {
                 let is_named = read.get("client_id").is_some_and(|id| !id.is_null());
                 let sector = body::text(&read, "sector_identifier_uri").map(str::to_owned);
                 let openid = described::take_openid(&self.asked.realm, &mut client);
-                Given { client, subject_type, sector, is_named, openid }
+                let secret = body::text(&read, "client_secret").filter(|secret| !secret.is_empty());
+                Given { client, secret: secret.map(str::to_owned), subject_type, sector, is_named, openid }
             }
         })
     }
@@ -277,15 +283,24 @@ impl Desk {
         {
             return Err(refused("Client Identifier modified"));
         }
+        // A client may not choose its secret (RFC 7592 section 2.2). This caller may read it, so timing reveals nothing.
+        if given.secret.is_some() && given.secret != client.client.secret {
+            return Err(refused("client_secret is not the client's current secret"));
+        }
         let (oidc, realm) = (&self.oidc, &self.asked.realm);
         let (updater, effects) = self.check_proposal(&caller, Some(&client.client), &mut given).await?;
         policies::check(oidc, &self.asked, introduced, &mut given.client, Some(&client.client)).await?;
         given.prepare(&client.client.protocol_mappers);
+        if self.words == Words::OpenIdConnect {
+            described::delete_omitted(&mut given.client);
+        }
         self.check_result(&updater, Some(&client.client), &given.client)?;
         let by = caller.authority();
-        oidc.core.update_client(realm, &client, &given.client, &by).await.map_err(invalid)?;
         if self.words == Words::OpenIdConnect {
+            oidc.core.replace_client_metadata(realm, &client, &given.client, &by).await.map_err(invalid)?;
             self.rescope(&client.client, &given.client).await?;
+        } else {
+            oidc.core.update_client(realm, &client, &given.client, &by).await.map_err(invalid)?;
         }
         self.told("CLIENT_UPDATE", &client.client);
         let (client, token) = match caller {
@@ -386,6 +401,8 @@ impl Desk {
 /// A client about to be, or to be changed, as `ClientRepresentation`.
 struct Given {
     client: Rest,
+    /// The `client_secret` of OpenID Connect metadata, which is compared but never stored.
+    secret: Option<String>,
     /// None in Keycloak's words, which name the mappers themselves.
     subject_type: Option<String>,
     /// Where the redirect URIs of a client stand whose subjects are those of a whole sector.

@@ -153,6 +153,23 @@ impl Core {
         self.update_client_with(realm, view, given.contains_key("protocolMappers"), &change, by).await
     }
 
+    /// As [`Core::update_client`], but an omitted name or base URL is deleted (RFC 7592 section 2.2).
+    ///
+    /// # Errors
+    /// As [`Core::update_client`].
+    pub async fn replace_client_metadata(
+        &self,
+        realm: &RealmView,
+        view: &ClientView,
+        given: &Rest,
+        by: &Authority,
+    ) -> Result<(), Error> {
+        let change = |stored: &Client, now: UnixMs| {
+            changed_client(realm, &Client { name: None, base_url: None, ..stored.clone() }, given, now)
+        };
+        self.update_client_with(realm, view, given.contains_key("protocolMappers"), &change, by).await
+    }
+
     /// Validates and stores the client that `change` makes of the stored one.
     async fn update_client_with(
         &self,

@@ -6,7 +6,7 @@ use keyraft_model::{Client, ProtocolMapper, Rest};
 use serde_json::{Value, json};
 
 use crate::{
-    client_descriptions::{ALGORITHMS, GRANTS},
+    client_descriptions::{ALGORITHMS, ATTRIBUTES, GRANTS},
     error::Error,
     json::{self as body, Fault},
 };
@@ -108,6 +108,28 @@ pub(super) fn complete(given: &Rest, client: &mut Rest) {
     }
 }
 
+/// Makes an update delete the redirect URIs and attributes whose metadata it omits (RFC 7592 section 2.2).
+///
+/// An omitted `scope` or `grant_types` changes nothing, as in Keycloak: a reset would delete the service account.
+pub(super) fn delete_omitted(client: &mut Rest) {
+    client.entry("redirectUris").or_insert_with(|| json!([]));
+    let Some(Value::Object(attributes)) = client.get_mut("attributes") else { return };
+    let tables = ALGORITHMS.into_iter().chain(ATTRIBUTES).chain(ANSWERS).chain(SWITCHES);
+    let others = [
+        ONLY_METHOD,
+        "default.acr.values",
+        "jwks.string",
+        "jwks.url",
+        "post.logout.redirect.uris",
+        "request.uris",
+        "use.jwks.string",
+        "use.jwks.url",
+    ];
+    for name in tables.map(|(_, attribute)| attribute).chain(others) {
+        attributes.entry(name).or_insert(Value::Null);
+    }
+}
+
 /// Removes `openid` from the client's scopes and returns whether it was there.
 ///
 /// Every client may request it, so it needs no client scope and no policy's approval. A realm's own client scope of that
@@ -189,6 +211,10 @@ pub(super) fn client(realm: &RealmView, client: &Client, address: &str, moment: 
     put("client_secret", secret.map(|secret| json!(secret)));
     put("client_name", client.name.as_ref().map(|name| json!(name)));
     put("client_uri", client.base_url.as_ref().map(|url| json!(url)));
+    // Keycloak omits these three. An update that repeats the response would then delete them.
+    put("logo_uri", text("logoUri"));
+    put("policy_uri", text("policyUri"));
+    put("tos_uri", text("tosUri"));
     let scopes = realm.scopes_of(&client.optional_client_scopes).map(|scope| scope.name.as_str());
     let scopes = moment.openid.then_some(OPENID).into_iter().chain(scopes);
     put("scope", Some(json!(scopes.collect::<Vec<_>>().join(" "))));
