@@ -36,7 +36,8 @@ pub(crate) fn run(pgo: bool) -> Result<()> {
 }
 
 fn plain() -> Result<PathBuf> {
-    command::run(&mut cargo(["build", "--locked", "--profile", "dist", "--package", "keyraft"]))?;
+    let arguments = ["build", "--locked", "--profile", "dist", "--package", "keyraft"];
+    command::run(cargo(arguments).envs(page_size(&host()?)))?;
     Ok(server_path())
 }
 
@@ -104,8 +105,16 @@ pub(crate) fn guided(package: &str) -> Result<PathBuf> {
 fn build(package: &str, folder: &str, flags: &str) -> Result<PathBuf> {
     let (host, folder) = (host()?, target().join(folder));
     let arguments = ["build", "--locked", "--profile", "dist", "--package", package, "--target", &host];
-    command::run(cargo(arguments).arg("--target-dir").arg(&folder).env("RUSTFLAGS", flags))?;
+    command::run(
+        cargo(arguments).arg("--target-dir").arg(&folder).env("RUSTFLAGS", flags).envs(page_size(&host)),
+    )?;
     Ok(folder.join(host).join("dist").join(package))
+}
+
+/// The variable that sets jemalloc's page size. It defaults to the build machine's, and the server then aborts on a
+/// kernel with larger pages. Those of arm64 have up to 64 KiB.
+fn page_size(host: &str) -> Option<(&'static str, &'static str)> {
+    host.starts_with("aarch64-").then_some(("JEMALLOC_SYS_WITH_LG_PAGE", "16"))
 }
 
 fn server_path() -> PathBuf {
@@ -143,6 +152,12 @@ fn profdata() -> Result<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn arm64_is_built_for_64_kib_pages() {
+        assert_eq!(page_size("aarch64-unknown-linux-gnu"), Some(("JEMALLOC_SYS_WITH_LG_PAGE", "16")));
+        assert_eq!(page_size("x86_64-unknown-linux-gnu"), None);
+    }
 
     #[test]
     fn binary_with_a_test_switch_is_rejected() {
