@@ -5,8 +5,8 @@
 
 use keyraft_model::{Realm, RealmId, Rest};
 use keyraft_store::{
-    Db, Error as StoreError, RealmParts, RolesOf, Tx, clients as client_rows, realm_parts, realms,
-    role_lists, users as user_rows,
+    Db, Error as StoreError, RealmParts, RolesOf, Tx, clients as client_rows, realm_parts, role_lists,
+    users as user_rows,
 };
 use serde_json::{Value, json};
 
@@ -94,8 +94,7 @@ async fn read_with(store: &Db, name: &str, whose: People) -> Result<Option<Realm
 }
 
 async fn read_realm(tx: &Tx, name: &str, whose: People) -> Result<Option<RealmImage>, StoreError> {
-    let Some(realm) = realms::find_by_name(tx, name).await? else { return Ok(None) };
-    let parts = realm_parts::of(tx, realm).await?;
+    let Some(parts) = realm_parts::load_by_name(tx, name).await? else { return Ok(None) };
     Ok(Some(read_rest(tx, parts, whose).await?))
 }
 

@@ -2,10 +2,7 @@
 
 use keyraft_crypto::Secret;
 use keyraft_model::{Client, Consent, Credential, GroupId, Realm, Rest, RoleId, User};
-use keyraft_store::{
-    Error, RealmParts, RolesOf, Tx, client_scopes, clients, components, flows, groups, organizations, realms,
-    required_actions, role_lists, roles, users, users::NewUser,
-};
+use keyraft_store::{Error, RealmParts, Tx, clients, realm_parts, users, users::NewUser};
 
 use crate::import::Progress;
 
@@ -62,52 +59,16 @@ impl RealmImage {
     /// [`Error::Conflict`] when the id or name is taken; [`Error::Unavailable`].
     pub async fn insert(&self, tx: &Tx, progress: &Progress) -> Result<(), Error> {
         let (parts, realm) = (&self.parts, &self.parts.realm.id);
-        realms::insert(tx, &parts.realm).await?;
-        for role in &parts.roles {
-            roles::insert(tx, realm, role).await?;
-        }
-        for scope in &parts.client_scopes {
-            client_scopes::insert(tx, realm, scope).await?;
-        }
-        for (scopes, is_default) in [(&parts.default_scopes, true), (&parts.optional_scopes, false)] {
-            for scope in scopes {
-                client_scopes::add_to_realm(tx, realm, scope, is_default).await?;
-            }
-        }
-        for group in &parts.groups {
-            groups::insert(tx, realm, group).await?;
-        }
-        for organization in &parts.organizations {
-            organizations::insert(tx, realm, organization).await?;
-        }
-        self.insert_rules(tx).await?;
-        for entry in &self.clients {
-            clients::insert(tx, realm, &entry.client).await?;
-            role_lists::add(tx, realm, RolesOf::Client(&entry.client.id), &entry.scope_mappings).await?;
-        }
+        realm_parts::insert(tx, parts).await?;
+        let all: Vec<_> =
+            self.clients.iter().map(|entry| (&entry.client, entry.scope_mappings.as_slice())).collect();
+        clients::insert_all(tx, realm, &all).await?;
         for (at, some) in self.users.chunks(AT_ONCE).enumerate() {
             if at == 1 {
                 users::more_follow(tx).await?;
             }
             insert_users(tx, &parts.realm, some).await?;
             progress.written(some.len());
-        }
-        Ok(())
-    }
-
-    async fn insert_rules(&self, tx: &Tx) -> Result<(), Error> {
-        let (parts, realm) = (&self.parts, &self.parts.realm.id);
-        for flow in &parts.flows {
-            flows::insert(tx, realm, flow).await?;
-        }
-        for config in &parts.configs {
-            flows::insert_config(tx, realm, config).await?;
-        }
-        for action in &parts.required_actions {
-            required_actions::insert(tx, realm, action).await?;
-        }
-        for component in &parts.components {
-            components::insert(tx, realm, component).await?;
         }
         Ok(())
     }

@@ -262,14 +262,10 @@ async fn add_admin_client(tx: &Tx, master: &RealmId, realm: &str) -> Result<Clie
     let built = build::admin_client(realm);
     let (client, made) = built.map_err(|error| StoreError::Refused(error.to_string()))?;
     client_rows::insert(tx, master, &client).await?;
-    for role in &made {
-        role_rows::insert(tx, master, role).await?;
-    }
-    let all = role_rows::list(tx, master).await?;
-    let admin = all.iter().find(|role| role.value.client.is_none() && role.value.name == "admin");
-    if let Some(admin) = admin {
+    role_rows::insert_all(tx, master, &made).await?;
+    if let Some(admin) = role_rows::find_id(tx, master, "admin").await? {
         let ids: Vec<_> = made.iter().map(|role| role.id.clone()).collect();
-        role_lists::add(tx, master, RolesOf::Role(&admin.value.id), &ids).await?;
+        role_lists::add(tx, master, RolesOf::Role(&admin), &ids).await?;
     }
     Ok(client.id)
 }

@@ -33,6 +33,28 @@ pub struct Credential {
     pub rest: Rest,
 }
 
+/// The fields of a [`Credential`] that decide which steps a login needs. It holds nothing that could check or guess one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct CredentialSummary {
+    /// The credential's id.
+    pub id: CredentialId,
+    /// `password`, `otp`, `webauthn`, …
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// The name that the user gave it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user_label: Option<String>,
+    /// Unix milliseconds.
+    pub created_date: i64,
+}
+
+impl From<Credential> for CredentialSummary {
+    fn from(Credential { id, kind, user_label, created_date, .. }: Credential) -> Self {
+        Self { id, kind, user_label, created_date }
+    }
+}
+
 impl fmt::Debug for Credential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Credential").field("id", &self.id).field("kind", &self.kind).finish_non_exhaustive()

@@ -28,7 +28,7 @@ pub use client_scope::ClientScope;
 pub use clock::{DurationMs, UnixMs};
 pub use component::Component;
 pub use consent::Consent;
-pub use credential::Credential;
+pub use credential::{Credential, CredentialSummary};
 pub use event::{AdminEvent, AuthDetails, Event};
 pub use flow::{AuthenticatorConfig, Execution, Flow, Requirement};
 pub use group::Group;

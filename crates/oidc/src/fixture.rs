@@ -201,6 +201,6 @@ pub(crate) fn alice() -> UserRecord {
         },
         roles: vec!["default-roles-tok".into(), "boss".into(), "rolesapp/editor".into()],
         groups: vec!["staff".into()],
-        consents: Vec::new(),
+        ..UserRecord::default()
     }
 }

@@ -1,43 +1,58 @@
-//! Many rows in one statement: an import of a hundred thousand users would else wait for every single one.
+//! Inserts many rows with one statement, because each statement costs a round trip to the database.
 
 use std::{
     collections::HashMap,
-    sync::{PoisonError, RwLock},
+    sync::{LazyLock, PoisonError, RwLock},
 };
 
 use crate::{Error, Sql, Tx, source::Arg};
 
 /// Rows of one statement. SQLite takes 32,766 arguments and PostgreSQL 65,535; more rows gain nothing measurable.
 pub(crate) const ROWS: usize = 128;
+/// Text of one statement, after which no row is added. CockroachDB refuses a message of more than 16 MiB.
+const BYTES: usize = 4 << 20;
 
-/// Texts of widened statements, by the name of the one that they were made of. Each is made once and stays.
-static WIDE: RwLock<Option<HashMap<&'static str, &'static str>>> = RwLock::new(None);
+/// Texts of widened statements by the original's name and the number of rows. Each is made once and stays.
+static WIDE: LazyLock<RwLock<HashMap<(&'static str, usize), &'static str>>> = LazyLock::new(RwLock::default);
 
-/// Runs an `INSERT … VALUES (…)` of one row for many.
+/// Runs an `INSERT … VALUES (…)` of one row for many. With `DO UPDATE`, no two rows may have the same key.
 ///
 /// # Errors
 /// As the statement's own.
 pub(crate) async fn insert(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<(), Error> {
     let mut rows = rows.into_iter();
-    while rows.len() >= ROWS {
-        tx.exec(wide(sql), rows.by_ref().take(ROWS).flatten().collect()).await?;
-    }
-    for row in rows {
-        tx.exec(sql, row).await?;
+    while rows.len() > 0 {
+        let count = fitting(rows.as_slice());
+        let statement = match count {
+            1 => sql,
+            ROWS => wide(sql, ROWS),
+            // The many other widths would push frequent statements out of a connection's cache.
+            _ => wide(sql, count).planned_anew(),
+        };
+        tx.exec(statement, rows.by_ref().take(count).flatten().collect()).await?;
     }
     Ok(())
 }
 
-fn wide(sql: Sql) -> Sql {
-    let known = WIDE.read().unwrap_or_else(PoisonError::into_inner);
-    if let Some(text) = known.as_ref().and_then(|known| known.get(sql.name)) {
+/// The number of leading rows that go into one statement.
+fn fitting(rows: &[Vec<Arg>]) -> usize {
+    let size = |arg: &Arg| if let Arg::Text(text) = arg { text.len() } else { 0 };
+    let mut bytes = 0;
+    let has_room = |row: &&Vec<Arg>| {
+        let before = bytes;
+        bytes += row.iter().map(size).sum::<usize>();
+        before < BYTES
+    };
+    rows.iter().take(ROWS).take_while(has_room).count()
+}
+
+fn wide(sql: Sql, rows: usize) -> Sql {
+    if let Some(text) = WIDE.read().unwrap_or_else(PoisonError::into_inner).get(&(sql.name, rows)) {
         return Sql { text, ..sql };
     }
-    drop(known);
     let mut known = WIDE.write().unwrap_or_else(PoisonError::into_inner);
-    let made = || -> &'static str { Box::leak(widened(sql.text, ROWS).into_boxed_str()) };
-    let text = known.get_or_insert_default().entry(sql.name).or_insert_with(made);
-    Sql { text, ..sql }
+    let made = || -> &'static str { Box::leak(widened(sql.text, rows).into_boxed_str()) };
+    Sql { text: known.entry((sql.name, rows)).or_insert_with(made), ..sql }
 }
 
 /// The statement with its list of values written `rows` times, parameters counted on.
@@ -61,6 +76,16 @@ fn widened(text: &str, rows: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_statement_is_limited_by_rows_and_by_bytes() {
+        let rows = |count, bytes| vec![vec![Arg::Text("x".repeat(bytes)), Arg::Int(1)]; count];
+
+        assert_eq!(fitting(&rows(5, 10)), 5);
+        assert_eq!(fitting(&rows(ROWS + 1, 10)), ROWS);
+        assert_eq!(fitting(&rows(5, BYTES / 2)), 2);
+        assert_eq!(fitting(&rows(2, BYTES + 1)), 1);
+    }
 
     #[test]
     fn a_statement_is_widened_with_what_follows_its_values() {

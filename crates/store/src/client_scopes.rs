@@ -1,9 +1,11 @@
 //! Client scopes, the roles they let into tokens, and which of them a realm gives to new clients.
 
+use std::collections::HashSet;
+
 use keyraft_model::{ClientScope, ClientUuid, RealmId, ScopeId};
 
 use crate::{
-    Error, Source, Tx, Versioned,
+    Error, Source, Tx, Versioned, bulk,
     changes::Kind,
     doc, role_lists,
     role_lists::RolesOf,
@@ -64,11 +66,36 @@ pub async fn find(
 /// # Errors
 /// [`Error::Conflict`] when its id or name is taken.
 pub async fn insert(tx: &Tx, realm: &RealmId, scope: &ClientScope) -> Result<i64, Error> {
+    insert_all(tx, realm, std::slice::from_ref(scope)).await
+}
+
+/// Inserts client scopes with their scope mappings and returns their version.
+pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, scopes: &[ClientScope]) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    let args = args![realm.as_str(), scope.id.as_str(), &scope.name, to_doc(scope)?, ver];
-    tx.exec(INSERT, args).await?;
-    role_lists::add(tx, realm, RolesOf::Scope(&scope.id), &scope.scope_mappings).await?;
+    let (mut rows, mut lists) = (Vec::new(), Vec::new());
+    for scope in scopes {
+        rows.push(args![realm.as_str(), scope.id.as_str(), &scope.name, to_doc(scope)?, ver]);
+        lists.push((RolesOf::Scope(&scope.id), scope.scope_mappings.as_slice()));
+    }
+    bulk::insert(tx, INSERT, rows).await?;
+    role_lists::add_all(tx, realm, lists).await?;
     Ok(ver)
+}
+
+/// Inserts the default and optional scopes of a new realm. A scope that is in both lists is optional.
+pub(crate) async fn insert_realm_lists(
+    tx: &Tx,
+    realm: &RealmId,
+    defaults: &[ScopeId],
+    optionals: &[ScopeId],
+) -> Result<(), Error> {
+    let (mut seen, optional) = (HashSet::new(), optionals.iter().collect::<HashSet<_>>());
+    let distinct = defaults.iter().chain(optionals).filter(|id| seen.insert(*id));
+    let rows = distinct
+        .zip(0_i64..)
+        .map(|(id, pos)| args![realm.as_str(), id.as_str(), !optional.contains(id), pos])
+        .collect();
+    bulk::insert(tx, REALM_ADD, rows).await
 }
 
 /// Replaces a client scope, but for its scope mappings, and returns its new version.

@@ -3,13 +3,15 @@
 use keyraft_model::{Client, ClientUuid, RealmId, RoleId, text};
 
 use crate::{
-    Error, Source, Tx, Versioned,
+    Error, RolesOf, Source, Tx, Versioned, bulk,
     changes::Kind,
     dependents::Rows,
-    doc,
-    source::{Row, args},
+    doc, role_lists,
+    source::{Arg, Row, args},
     sql::{Sql, statements},
 };
+
+pub mod records;
 
 statements! {
     FIND = "SELECT id, doc, ver FROM client WHERE realm_id = $1 AND id = $2";
@@ -118,13 +120,27 @@ pub async fn count(on: &impl Source, realm: &RealmId) -> Result<i64, Error> {
 /// # Errors
 /// [`Error::Conflict`] when its id or `client_id` is taken.
 pub async fn insert(tx: &Tx, realm: &RealmId, client: &Client) -> Result<i64, Error> {
+    insert_all(tx, realm, &[(client, &[])]).await
+}
+
+/// Inserts clients, each with its scope mappings, and returns their version.
+///
+/// # Errors
+/// As [`insert`].
+pub async fn insert_all(tx: &Tx, realm: &RealmId, clients: &[(&Client, &[RoleId])]) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    let doc = doc::write_sealed(tx.sealer(), "client", &key(realm, client.id.as_str()), client)?;
-    let folded = text::lower(&client.client_id);
-    let args = args![realm.as_str(), client.id.as_str(), &client.client_id, folded, doc, ver];
-    tx.exec(INSERT, args).await?;
-    insert_uses(tx, realm, client).await?;
-    tx.changed(Kind::Client, realm.as_str(), client.id.as_str(), Some(ver));
+    let (mut rows, mut used, mut mappings) = (Vec::new(), Vec::new(), Vec::new());
+    for &(client, scope_mappings) in clients {
+        let doc = doc::write_sealed(tx.sealer(), "client", &key(realm, client.id.as_str()), client)?;
+        let folded = text::lower(&client.client_id);
+        rows.push(args![realm.as_str(), client.id.as_str(), &client.client_id, folded, doc, ver]);
+        used.extend(uses(realm, client));
+        mappings.push((RolesOf::Client(&client.id), scope_mappings));
+        tx.changed(Kind::Client, realm.as_str(), client.id.as_str(), Some(ver));
+    }
+    bulk::insert(tx, INSERT, rows).await?;
+    bulk::insert(tx, INSERT_USE, used).await?;
+    role_lists::add_all(tx, realm, mappings).await?;
     Ok(ver)
 }
 
@@ -138,7 +154,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Resu
     let args = args![realm.as_str(), client.id.as_str(), ver, &client.client_id, folded, doc];
     let ver = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?.int(UPDATE, 0)?;
     tx.exec(DELETE_USES, args![realm.as_str(), client.id.as_str()]).await?;
-    insert_uses(tx, realm, client).await?;
+    bulk::insert(tx, INSERT_USE, uses(realm, client)).await?;
     tx.changed(Kind::Client, realm.as_str(), client.id.as_str(), Some(ver));
     Ok(ver)
 }
@@ -182,11 +198,9 @@ pub async fn all_scope_mappings(
 }
 
 /// Rows that say which client scopes a client uses: whoever deletes a scope asks them.
-async fn insert_uses(tx: &Tx, realm: &RealmId, client: &Client) -> Result<(), Error> {
-    for scope in client.default_client_scopes.iter().chain(&client.optional_client_scopes) {
-        tx.exec(INSERT_USE, args![realm.as_str(), scope.as_str(), client.id.as_str()]).await?;
-    }
-    Ok(())
+fn uses(realm: &RealmId, client: &Client) -> Vec<Vec<Arg>> {
+    let scopes = client.default_client_scopes.iter().chain(&client.optional_client_scopes);
+    scopes.map(|scope| args![realm.as_str(), scope.as_str(), client.id.as_str()]).collect()
 }
 
 fn from_row(on: &impl Source, realm: &RealmId, sql: Sql, row: &Row) -> Result<Versioned<Client>, Error> {

@@ -3,7 +3,7 @@
 use keyraft_model::{Component, ComponentId, RealmId};
 
 use crate::{
-    Error, Source, Tx, Versioned,
+    Error, Source, Tx, Versioned, bulk,
     changes::Kind,
     doc,
     source::{Row, args},
@@ -46,11 +46,20 @@ pub async fn find(
 /// # Errors
 /// [`Error::Conflict`] when its id is taken.
 pub async fn insert(tx: &Tx, realm: &RealmId, component: &Component) -> Result<i64, Error> {
-    let (id, ver) = (component.id.as_str(), Tx::first_ver());
-    let doc = doc::write_sealed(tx.sealer(), "component", &key(realm, id), component)?;
-    let name = component.name.as_deref().unwrap_or_default();
-    let args = args![realm.as_str(), id, &component.provider_type, name, &component.parent_id, doc, ver];
-    tx.exec(INSERT, args).await?;
+    insert_all(tx, realm, std::slice::from_ref(component)).await
+}
+
+/// Inserts components and returns their version.
+pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, components: &[Component]) -> Result<i64, Error> {
+    let ver = Tx::first_ver();
+    let mut rows = Vec::with_capacity(components.len());
+    for component in components {
+        let id = component.id.as_str();
+        let doc = doc::write_sealed(tx.sealer(), "component", &key(realm, id), component)?;
+        let name = component.name.as_deref().unwrap_or_default();
+        rows.push(args![realm.as_str(), id, &component.provider_type, name, &component.parent_id, doc, ver]);
+    }
+    bulk::insert(tx, INSERT, rows).await?;
     touch(tx, realm);
     Ok(ver)
 }
@@ -90,7 +99,13 @@ fn touch(tx: &Tx, realm: &RealmId) {
     tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
 }
 
-fn from_row(on: &impl Source, realm: &RealmId, sql: Sql, row: &Row) -> Result<Versioned<Component>, Error> {
+/// Reads a component from a row that starts with its id, `doc` and version.
+pub(crate) fn from_row(
+    on: &impl Source,
+    realm: &RealmId,
+    sql: Sql,
+    row: &Row,
+) -> Result<Versioned<Component>, Error> {
     let key = key(realm, &row.text(sql, 0)?);
     let value = doc::read_sealed(on.sealer(), "component", &key, (sql, row, 1))?;
     Ok(Versioned { value, ver: row.int(sql, 2)? })

@@ -3,7 +3,7 @@
 use keyraft_model::{AuthenticatorConfig, Flow, FlowId, RealmId};
 
 use crate::{
-    Error, Source, Tx, Versioned,
+    Error, Source, Tx, Versioned, bulk,
     changes::Kind,
     doc,
     source::{Row, args},
@@ -37,8 +37,15 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Flo
 /// # Errors
 /// [`Error::Conflict`] when its id or alias is taken.
 pub async fn insert(tx: &Tx, realm: &RealmId, flow: &Flow) -> Result<i64, Error> {
+    insert_all(tx, realm, std::slice::from_ref(flow)).await
+}
+
+/// Inserts flows and returns their version.
+pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, flows: &[Flow]) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    tx.exec(INSERT, args![realm.as_str(), flow.id.as_str(), &flow.alias, doc::write(flow)?, ver]).await?;
+    let row = |flow: &Flow| Ok(args![realm.as_str(), flow.id.as_str(), &flow.alias, doc::write(flow)?, ver]);
+    let rows = flows.iter().map(row).collect::<Result<_, Error>>()?;
+    bulk::insert(tx, INSERT, rows).await?;
     touch(tx, realm);
     Ok(ver)
 }
@@ -77,9 +84,21 @@ pub async fn list_configs(
 /// # Errors
 /// [`Error::Conflict`] when its id is taken.
 pub async fn insert_config(tx: &Tx, realm: &RealmId, config: &AuthenticatorConfig) -> Result<i64, Error> {
+    insert_configs(tx, realm, std::slice::from_ref(config)).await
+}
+
+/// Inserts authenticator configurations and returns their version.
+pub(crate) async fn insert_configs(
+    tx: &Tx,
+    realm: &RealmId,
+    configs: &[AuthenticatorConfig],
+) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    let args = args![realm.as_str(), config.id.as_str(), &config.alias, config_doc(tx, realm, config)?, ver];
-    tx.exec(INSERT_CONFIG, args).await?;
+    let row = |config: &AuthenticatorConfig| {
+        Ok(args![realm.as_str(), config.id.as_str(), &config.alias, config_doc(tx, realm, config)?, ver])
+    };
+    let rows = configs.iter().map(row).collect::<Result<_, Error>>()?;
+    bulk::insert(tx, INSERT_CONFIG, rows).await?;
     touch(tx, realm);
     Ok(ver)
 }
@@ -115,10 +134,17 @@ fn config_from_row(
     realm: &RealmId,
     row: &Row,
 ) -> Result<Versioned<AuthenticatorConfig>, Error> {
-    let sql = LIST_CONFIGS;
-    let key = key(realm, &row.text(sql, 0)?);
-    let value = doc::read_sealed(on.sealer(), "authenticator_config", &key, (sql, row, 1))?;
-    Ok(Versioned { value, ver: row.int(sql, 2)? })
+    let value = open_config(on, realm, (LIST_CONFIGS, row))?;
+    Ok(Versioned { value, ver: row.int(LIST_CONFIGS, 2)? })
+}
+
+/// Reads a configuration from a row that starts with its id and `doc`.
+pub(crate) fn open_config(
+    on: &impl Source,
+    realm: &RealmId,
+    (sql, row): (Sql, &Row),
+) -> Result<AuthenticatorConfig, Error> {
+    doc::read_sealed(on.sealer(), "authenticator_config", &key(realm, &row.text(sql, 0)?), (sql, row, 1))
 }
 
 fn key(realm: &RealmId, id: &str) -> String {

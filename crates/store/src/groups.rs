@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use keyraft_model::{Group, GroupId, RealmId, RoleId, User};
 
 use crate::{
-    Error, Source, Tx, Versioned,
+    Error, Source, Tx, Versioned, bulk,
     changes::Kind,
     dependents::Rows,
     doc, notes, role_lists,
@@ -66,10 +66,19 @@ pub async fn find(
 /// # Errors
 /// [`Error::Conflict`] when its id, or its name among its siblings, is taken.
 pub async fn insert(tx: &Tx, realm: &RealmId, group: &Group) -> Result<i64, Error> {
+    insert_all(tx, realm, std::slice::from_ref(group)).await
+}
+
+/// Inserts groups with their roles and returns their version.
+pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, groups: &[Group]) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    let args = args![realm.as_str(), group.id.as_str(), parent(group), &group.name, to_doc(group)?, ver];
-    tx.exec(INSERT, args).await?;
-    role_lists::add(tx, realm, RolesOf::Group(&group.id), &group.roles).await?;
+    let (mut rows, mut lists) = (Vec::new(), Vec::new());
+    for group in groups {
+        rows.push(args![realm.as_str(), group.id.as_str(), parent(group), &group.name, to_doc(group)?, ver]);
+        lists.push((RolesOf::Group(&group.id), group.roles.as_slice()));
+    }
+    bulk::insert(tx, INSERT, rows).await?;
+    role_lists::add_all(tx, realm, lists).await?;
     Ok(ver)
 }
 

@@ -43,6 +43,7 @@ pub mod invitations;
 pub mod leases;
 pub mod migrate;
 pub mod organizations;
+pub mod realm_lists;
 pub mod realm_parts;
 pub mod realms;
 pub mod required_actions;
@@ -72,6 +73,7 @@ pub fn statements() -> Vec<Sql> {
         changes::ALL,
         client_scopes::ALL,
         clients::ALL,
+        clients::records::ALL,
         cluster::ALL,
         components::ALL,
         consents::ALL,
@@ -87,6 +89,8 @@ pub fn statements() -> Vec<Sql> {
         notes::ALL,
         organizations::ALL,
         organizations::sweep::ALL,
+        realm_lists::ALL,
+        realm_parts::ALL,
         realms::ALL,
         required_actions::ALL,
         role_lists::ALL,

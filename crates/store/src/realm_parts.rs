@@ -1,15 +1,53 @@
-//! All that is a realm's own but clients and users, in one go: what its cached view is made of.
+//! Reads and inserts a realm with everything in it except clients and users.
+//!
+//! A read is one statement, so it sees one snapshot and costs one round trip.
 
-use crate::erased::BoxFuture;
+use std::collections::HashMap;
+
 use keyraft_model::{
     AuthenticatorConfig, ClientScope, Component, Flow, Group, Organization, Realm, RealmId, RequiredAction,
-    Role, ScopeId,
+    Role, RoleId, ScopeId,
 };
 
 use crate::{
-    Db, Error, Tx, Versioned, client_scopes, components, flows, groups, organizations, realms,
+    Error, Source, Sql, Tx, client_scopes, components, doc, flows, groups, organizations, realms,
     required_actions, roles,
+    source::{Row, args},
+    sql::statements,
 };
+
+/// The union of all parts of the realm `r` that meets a condition.
+///
+/// Columns: an id, a value (mostly the `doc`), a number, the part's name, and two texts. Rows of a part are ordered by
+/// the number, the texts and the id.
+macro_rules! parts {
+    ($condition:literal) => {
+        parts!($condition:
+            "x.id, x.doc, 0, 'flow', x.alias, ''" "flow",
+            "x.id, x.doc, 0, 'config', x.alias, ''" "authenticator_config",
+            "x.alias, x.doc, x.prio, 'action', '', ''" "required_action",
+            "x.id, x.doc, 0, 'component', x.kind, x.name" "component",
+            "x.id, x.doc, 0, 'scope', x.name, ''" "client_scope",
+            "x.scope_id, x.role_id, 0, 'scope-role', '', ''" "scope_role",
+            "x.scope_id, '', x.pos, CASE WHEN x.is_default THEN 'default' ELSE 'optional' END, '', ''" "realm_scope",
+            "'', x.doc, 0, 'role', x.client_id, x.name" "role",
+            "x.role_id, x.child_id, 0, 'composite', '', ''" "role_composite",
+            "x.id, x.doc, 0, 'group', x.parent_id, x.name" "grp",
+            "x.grp_id, x.role_id, 0, 'group-role', '', ''" "grp_role",
+            "x.id, x.doc, 0, 'organization', x.name, ''" "org")
+    };
+    ($condition:literal: $($columns:literal $table:literal),*) => {
+        concat!(
+            "SELECT r.id, r.doc, r.ver, 'realm', '', '' FROM realm r WHERE ", $condition,
+            $(" UNION ALL SELECT ", $columns, " FROM realm r JOIN ", $table, " x ON x.realm_id = r.id WHERE ", $condition),*
+        )
+    };
+}
+
+statements! {
+    FIND = parts!("r.id = $1");
+    FIND_BY_NAME = parts!("r.name = $1");
+}
 
 /// A realm with its parts.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -45,51 +83,121 @@ pub struct RealmParts {
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn load(db: &Db, id: &RealmId) -> Result<Option<RealmParts>, Error> {
-    db.read(async |tx| match realms::find(&tx, id).await? {
-        Some(realm) => Ok(Some(of(&tx, realm).await?)),
-        None => Ok::<_, Error>(None),
-    })
-    .await
+pub async fn load(on: &impl Source, id: &RealmId) -> Result<Option<RealmParts>, Error> {
+    assemble(on, FIND, on.rows(FIND, args![id.as_str()]).await?)
 }
 
 /// The realm of that name with its parts, all of one moment.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn load_by_name(db: &Db, name: &str) -> Result<Option<RealmParts>, Error> {
-    db.read(async |tx| match realms::find_by_name(&tx, name).await? {
-        Some(realm) => Ok(Some(of(&tx, realm).await?)),
-        None => Ok::<_, Error>(None),
-    })
-    .await
+pub async fn load_by_name(on: &impl Source, name: &str) -> Result<Option<RealmParts>, Error> {
+    assemble(on, FIND_BY_NAME, on.rows(FIND_BY_NAME, args![name]).await?)
 }
 
-/// The parts of a realm as a transaction sees them.
+/// Inserts a new realm with its parts.
 ///
 /// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
-pub fn of(tx: &Tx, realm: Versioned<Realm>) -> BoxFuture<'_, Result<RealmParts, Error>> {
-    Box::pin(async move {
-        let id = realm.value.id.clone();
-        let (default_scopes, optional_scopes) = client_scopes::of_realm(tx, &id).await?;
-        Ok(RealmParts {
-            flows: values(flows::list(tx, &id).await?),
-            configs: values(flows::list_configs(tx, &id).await?),
-            required_actions: values(required_actions::list(tx, &id).await?),
-            components: values(components::list(tx, &id).await?),
-            client_scopes: values(client_scopes::list(tx, &id).await?),
-            default_scopes,
-            optional_scopes,
-            roles: values(roles::list(tx, &id).await?),
-            groups: values(groups::list(tx, &id).await?),
-            organizations: values(organizations::list(tx, &id).await?),
-            realm: realm.value,
-            ver: realm.ver,
-        })
-    })
+/// [`Error::Conflict`] when an id or a name is taken; [`Error::Unavailable`].
+pub async fn insert(tx: &Tx, parts: &RealmParts) -> Result<(), Error> {
+    let realm = &parts.realm.id;
+    realms::insert(tx, &parts.realm).await?;
+    roles::insert_all(tx, realm, &parts.roles).await?;
+    client_scopes::insert_all(tx, realm, &parts.client_scopes).await?;
+    client_scopes::insert_realm_lists(tx, realm, &parts.default_scopes, &parts.optional_scopes).await?;
+    groups::insert_all(tx, realm, &parts.groups).await?;
+    for organization in &parts.organizations {
+        organizations::insert(tx, realm, organization).await?;
+    }
+    flows::insert_all(tx, realm, &parts.flows).await?;
+    flows::insert_configs(tx, realm, &parts.configs).await?;
+    required_actions::insert_all(tx, realm, &parts.required_actions).await?;
+    components::insert_all(tx, realm, &parts.components).await?;
+    Ok(())
 }
 
-fn values<T>(versioned: Vec<Versioned<T>>) -> Vec<T> {
-    versioned.into_iter().map(|versioned| versioned.value).collect()
+fn assemble(on: &impl Source, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmParts>, Error> {
+    let mut rows = Rows::by_part(sql, rows)?;
+    let Some(found) = rows.list("realm", |row| realms::from_row(on, sql, row))?.pop() else {
+        return Ok(None);
+    };
+    let id = &found.value.id;
+    let mut parts = RealmParts {
+        flows: rows.docs("flow")?,
+        configs: rows.list("config", |row| flows::open_config(on, id, (sql, row)))?,
+        required_actions: rows.docs("action")?,
+        components: rows.list("component", |row| Ok(components::from_row(on, id, sql, row)?.value))?,
+        client_scopes: rows.docs("scope")?,
+        default_scopes: rows.list("default", |row| row.id(sql, 0))?,
+        optional_scopes: rows.list("optional", |row| row.id(sql, 0))?,
+        roles: rows.docs("role")?,
+        groups: rows.docs("group")?,
+        organizations: rows.docs("organization")?,
+        realm: found.value,
+        ver: found.ver,
+    };
+    let scopes = parts.client_scopes.iter_mut().map(|scope| (scope.id.as_str(), &mut scope.scope_mappings));
+    rows.attach_roles("scope-role", scopes)?;
+    rows.attach_roles(
+        "composite",
+        parts.roles.iter_mut().map(|role| (role.id.as_str(), &mut role.composites)),
+    )?;
+    rows.attach_roles(
+        "group-role",
+        parts.groups.iter_mut().map(|group| (group.id.as_str(), &mut group.roles)),
+    )?;
+    Ok(Some(parts))
+}
+
+/// The rows of a realm by the name of their part.
+struct Rows {
+    sql: Sql,
+    parts: HashMap<String, Vec<Row>>,
+}
+
+impl Rows {
+    fn by_part(sql: Sql, rows: Vec<Row>) -> Result<Self, Error> {
+        let mut parts: HashMap<String, Vec<Row>> = HashMap::new();
+        for row in rows {
+            parts.entry(row.text(sql, 3)?).or_default().push(row);
+        }
+        Ok(Self { sql, parts })
+    }
+
+    /// Reads the rows of a part in their order. Sorting here spares the database a sort of all documents.
+    fn list<T>(&mut self, part: &str, read: impl Fn(&Row) -> Result<T, Error>) -> Result<Vec<T>, Error> {
+        let (sql, rows) = (self.sql, self.parts.remove(part).unwrap_or_default());
+        let mut ordered = Vec::with_capacity(rows.len());
+        for row in &rows {
+            ordered.push(((row.int(sql, 2)?, row.text(sql, 4)?, row.text(sql, 5)?, row.text(sql, 0)?), row));
+        }
+        ordered.sort_by(|a, b| a.0.cmp(&b.0));
+        let mut values = Vec::with_capacity(ordered.len());
+        for (_, row) in ordered {
+            values.push(read(row)?);
+        }
+        Ok(values)
+    }
+
+    fn docs<T: serde::de::DeserializeOwned>(&mut self, part: &str) -> Result<Vec<T>, Error> {
+        let sql = self.sql;
+        self.list(part, |row| doc::read(sql, row, 1))
+    }
+
+    /// Fills the role list of each owner, by id, from a part whose rows are an owner's id and a role's.
+    fn attach_roles<'a>(
+        &mut self,
+        part: &str,
+        owners: impl Iterator<Item = (&'a str, &'a mut Vec<RoleId>)>,
+    ) -> Result<(), Error> {
+        let mut lists: HashMap<String, Vec<RoleId>> = HashMap::new();
+        for row in self.parts.remove(part).unwrap_or_default() {
+            lists.entry(row.text(self.sql, 0)?).or_default().push(row.id(self.sql, 1)?);
+        }
+        for (owner, roles) in owners {
+            *roles = lists.remove(owner).unwrap_or_default();
+            roles.sort_unstable();
+        }
+        Ok(())
+    }
 }

@@ -23,6 +23,7 @@ macro_rules! sweep {
 
 statements! {
     LIST = "SELECT id, doc, ver FROM realm ORDER BY name";
+    MENTIONING = "SELECT id, doc, ver FROM realm WHERE doc LIKE $1 ESCAPE '!' ORDER BY name";
     NAMES = "SELECT id, name FROM realm ORDER BY name";
     FIND = "SELECT id, doc, ver FROM realm WHERE id = $1";
     FIND_BY_NAME = "SELECT id, doc, ver FROM realm WHERE name = $1";
@@ -98,6 +99,15 @@ const BATCH: u16 = 500;
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list(on: &impl Source) -> Result<Vec<Versioned<Realm>>, Error> {
     on.rows(LIST, args![]).await?.iter().map(|row| from_row(on, LIST, row)).collect()
+}
+
+/// The realms whose stored settings may contain `text`, by name. The others are neither sent nor parsed.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn list_mentioning(on: &impl Source, text: &str) -> Result<Vec<Versioned<Realm>>, Error> {
+    let rows = on.rows(MENTIONING, args![crate::users::search::part(text)]).await?;
+    rows.iter().map(|row| from_row(on, MENTIONING, row)).collect()
 }
 
 /// Ids and names of all realms, by name.
@@ -243,7 +253,8 @@ async fn delete_batch(tx: &Tx, sql: Sql, id: &str, from: &str) -> Result<Option<
     Ok(keys.into_iter().max())
 }
 
-fn from_row(on: &impl Source, sql: Sql, row: &Row) -> Result<Versioned<Realm>, Error> {
+/// Reads a realm from a row that starts with its id, `doc` and version.
+pub(crate) fn from_row(on: &impl Source, sql: Sql, row: &Row) -> Result<Versioned<Realm>, Error> {
     let id = row.text(sql, 0)?;
     let value = doc::read_sealed(on.sealer(), "realm", &id, (sql, row, 1))?;
     Ok(Versioned { value, ver: row.int(sql, 2)? })

@@ -2,7 +2,7 @@
 
 use keyraft_model::{RealmId, RequiredAction};
 
-use crate::{Error, Source, Tx, Versioned, changes::Kind, doc, source::args, sql::statements};
+use crate::{Error, Source, Tx, Versioned, bulk, changes::Kind, doc, source::args, sql::statements};
 
 statements! {
     LIST = "SELECT doc, ver FROM required_action WHERE realm_id = $1 ORDER BY prio, alias";
@@ -26,8 +26,17 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Req
 /// # Errors
 /// [`Error::Conflict`] when its alias is taken.
 pub async fn insert(tx: &Tx, realm: &RealmId, action: &RequiredAction) -> Result<i64, Error> {
+    insert_all(tx, realm, std::slice::from_ref(action)).await
+}
+
+/// Inserts required actions and returns their version.
+pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, actions: &[RequiredAction]) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    tx.exec(INSERT, args![realm.as_str(), &action.alias, action.priority, doc::write(action)?, ver]).await?;
+    let row = |action: &RequiredAction| {
+        Ok(args![realm.as_str(), &action.alias, action.priority, doc::write(action)?, ver])
+    };
+    let rows = actions.iter().map(row).collect::<Result<_, Error>>()?;
+    bulk::insert(tx, INSERT, rows).await?;
     touch(tx, realm);
     Ok(ver)
 }

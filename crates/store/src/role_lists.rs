@@ -104,7 +104,22 @@ pub async fn list(on: &impl Source, realm: &RealmId, of: RolesOf<'_>) -> Result<
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when there is no such user.
 pub async fn add(tx: &Tx, realm: &RealmId, to: RolesOf<'_>, roles: &[RoleId]) -> Result<(), Error> {
-    each(tx, to.statements().add, realm, to, roles).await
+    add_all(tx, realm, vec![(to, roles)]).await
+}
+
+/// Adds roles to many lists, which must all belong to the same kind of entity.
+pub(crate) async fn add_all(
+    tx: &Tx,
+    realm: &RealmId,
+    lists: Vec<(RolesOf<'_>, &[RoleId])>,
+) -> Result<(), Error> {
+    let Some(sql) = lists.first().map(|(to, _)| to.statements().add) else { return Ok(()) };
+    let mut rows = Vec::new();
+    for (to, roles) in lists {
+        rows.extend(roles.iter().map(|role| args![realm.as_str(), to.id(), role.as_str()]));
+        to.touch(tx, realm);
+    }
+    bulk::insert(tx, sql, rows).await
 }
 
 /// Gives users who hold none yet their roles.
@@ -124,13 +139,9 @@ pub(crate) async fn add_to_users<'a>(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn take(tx: &Tx, realm: &RealmId, from: RolesOf<'_>, roles: &[RoleId]) -> Result<(), Error> {
-    each(tx, from.statements().take, realm, from, roles).await
-}
-
-async fn each(tx: &Tx, sql: Sql, realm: &RealmId, of: RolesOf<'_>, roles: &[RoleId]) -> Result<(), Error> {
     for role in roles {
-        tx.exec(sql, args![realm.as_str(), of.id(), role.as_str()]).await?;
+        tx.exec(from.statements().take, args![realm.as_str(), from.id(), role.as_str()]).await?;
     }
-    of.touch(tx, realm);
+    from.touch(tx, realm);
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use keyraft_model::{GroupId, RealmId, Role, RoleId, User};
 
 use crate::{
-    Error, Source, Tx, Versioned,
+    Error, Source, Tx, Versioned, bulk,
     changes::Kind,
     dependents::Rows,
     doc, role_lists,
@@ -17,6 +17,7 @@ use crate::{
 statements! {
     LIST = "SELECT doc, ver FROM role WHERE realm_id = $1 ORDER BY client_id, name";
     FIND = "SELECT doc, ver FROM role WHERE realm_id = $1 AND id = $2";
+    FIND_ID = "SELECT id FROM role WHERE realm_id = $1 AND client_id = '' AND name = $2";
     COMPOSITES = "SELECT role_id, child_id FROM role_composite WHERE realm_id = $1 ORDER BY role_id, child_id";
     INSERT = "INSERT INTO role (realm_id, id, client_id, name, doc, ver) VALUES ($1, $2, $3, $4, $5, $6)";
     UPDATE = "UPDATE role SET name = $4, doc = $5, ver = ver + 1 \
@@ -61,15 +62,36 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &RoleId) -> Result<Opti
     Ok(Some(role))
 }
 
+/// The id of the realm role of that name.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find_id(on: &impl Source, realm: &RealmId, name: &str) -> Result<Option<RoleId>, Error> {
+    on.row(FIND_ID, args![realm.as_str(), name]).await?.map(|row| row.id(FIND_ID, 0)).transpose()
+}
+
 /// Inserts a role with what it includes and returns its version.
 ///
 /// # Errors
 /// [`Error::Conflict`] when its id, or its name in the realm or client, is taken.
 pub async fn insert(tx: &Tx, realm: &RealmId, role: &Role) -> Result<i64, Error> {
+    insert_all(tx, realm, std::slice::from_ref(role)).await
+}
+
+/// Inserts roles with their composites and returns their version.
+///
+/// # Errors
+/// As [`insert`].
+pub async fn insert_all(tx: &Tx, realm: &RealmId, roles: &[Role]) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    let client = role.client.as_ref().map_or("", |client| client.as_str());
-    tx.exec(INSERT, args![realm.as_str(), role.id.as_str(), client, &role.name, to_doc(role)?, ver]).await?;
-    role_lists::add(tx, realm, RolesOf::Role(&role.id), &role.composites).await?;
+    let (mut rows, mut lists) = (Vec::new(), Vec::new());
+    for role in roles {
+        let client = role.client.as_ref().map_or("", |client| client.as_str());
+        rows.push(args![realm.as_str(), role.id.as_str(), client, &role.name, to_doc(role)?, ver]);
+        lists.push((RolesOf::Role(&role.id), role.composites.as_slice()));
+    }
+    bulk::insert(tx, INSERT, rows).await?;
+    role_lists::add_all(tx, realm, lists).await?;
     Ok(ver)
 }
 

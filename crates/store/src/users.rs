@@ -3,10 +3,10 @@
 //! A user's key, name and address are columns; what is searched has folded copies (NFKC, lower case), used for
 //! search alone. Attributes have rows too, for `q`. Search itself is in [`search()`].
 
-use keyraft_model::{ClientUuid, Consent, GroupId, RealmId, RoleId, User, UserId, text};
+use keyraft_model::{ClientUuid, Consent, CredentialSummary, GroupId, RealmId, RoleId, User, UserId, text};
 
 use crate::{
-    Error, Source, Tx, Versioned,
+    Error, Source, Tx, Versioned, bulk,
     changes::Kind,
     doc, organizations,
     source::{Arg, Row, args},
@@ -50,9 +50,12 @@ statements! {
     COUNT_UP = "INSERT INTO usr_count (realm_id, bucket, n) VALUES ($1, $2, $3) \
                 ON CONFLICT (realm_id, bucket) DO UPDATE SET n = usr_count.n + excluded.n";
     GROUPS = "SELECT grp_id FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 ORDER BY grp_id";
-    HOLDINGS = "SELECT 'role', role_id FROM usr_role WHERE realm_id = $1 AND usr_id = $2 \
-                UNION ALL SELECT 'group', grp_id FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 \
-                UNION ALL SELECT 'consent', doc FROM consent WHERE realm_id = $1 AND usr_id = $2 ORDER BY 2";
+    FIND_RECORD = "SELECT doc, ver, 'user', id FROM usr WHERE realm_id = $1 AND id = $2 \
+        UNION ALL SELECT role_id, 0, 'role', role_id FROM usr_role WHERE realm_id = $1 AND usr_id = $2 \
+        UNION ALL SELECT grp_id, 0, 'group', grp_id FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 \
+        UNION ALL SELECT doc, 0, 'consent', client_id FROM consent WHERE realm_id = $1 AND usr_id = $2 \
+        UNION ALL SELECT doc, prio, 'credential', id FROM credential WHERE realm_id = $1 AND usr_id = $2 \
+        ORDER BY 2, 4";
     JOIN_GROUP = "INSERT INTO usr_grp (realm_id, usr_id, grp_id) VALUES ($1, $2, $3) \
                   ON CONFLICT (realm_id, usr_id, grp_id) DO NOTHING";
     LEAVE_GROUP = "DELETE FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 AND grp_id = $3";
@@ -69,9 +72,13 @@ pub struct UserRecord {
     pub groups: Vec<GroupId>,
     /// What he allowed clients.
     pub consents: Vec<Consent>,
+    /// The user's credentials without their secrets, preferred ones first. `None` means unknown, as in the disk cache
+    /// of an earlier release.
+    #[serde(default)]
+    pub credentials: Option<Vec<CredentialSummary>>,
 }
 
-/// The user of that id with roles, groups and consents: two reads by key.
+/// The user of that id with roles, groups, consents and credential summaries, in one statement.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -80,16 +87,19 @@ pub async fn load(
     realm: &RealmId,
     id: &UserId,
 ) -> Result<Option<Versioned<UserRecord>>, Error> {
-    let Some(found) = find(on, realm, id).await? else { return Ok(None) };
-    let mut record = UserRecord { user: found.value, ..UserRecord::default() };
-    for row in on.rows(HOLDINGS, args![realm.as_str(), id.as_str()]).await? {
-        match row.text(HOLDINGS, 0)?.as_str() {
-            "role" => record.roles.push(row.id(HOLDINGS, 1)?),
-            "group" => record.groups.push(row.id(HOLDINGS, 1)?),
-            _ => record.consents.push(doc::read(HOLDINGS, &row, 1)?),
+    let sql = FIND_RECORD;
+    let (mut record, mut ver) = (UserRecord::default(), None);
+    let credentials = record.credentials.insert(Vec::new());
+    for row in on.rows(sql, args![realm.as_str(), id.as_str()]).await? {
+        match row.text(sql, 2)?.as_str() {
+            "user" => (record.user, ver) = (doc::read(sql, &row, 0)?, Some(row.int(sql, 1)?)),
+            "role" => record.roles.push(row.id(sql, 0)?),
+            "group" => record.groups.push(row.id(sql, 0)?),
+            "consent" => record.consents.push(doc::read(sql, &row, 0)?),
+            _ => credentials.push(doc::read(sql, &row, 0)?),
         }
     }
-    Ok(Some(Versioned { value: record, ver: found.ver }))
+    Ok(ver.map(|ver| Versioned { value: record, ver }))
 }
 
 /// The user of that id.
@@ -312,10 +322,7 @@ fn columns(user: &User, unique_email: bool) -> Result<Vec<Arg>, Error> {
 }
 
 async fn insert_attributes(tx: &Tx, realm: &RealmId, user: &User) -> Result<(), Error> {
-    for row in attributes(realm, user) {
-        tx.exec(INSERT_ATTRIBUTE, row).await?;
-    }
-    Ok(())
+    bulk::insert(tx, INSERT_ATTRIBUTE, attributes(realm, user)).await
 }
 
 /// The rows of a user's attributes.

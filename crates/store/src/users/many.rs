@@ -75,9 +75,8 @@ pub async fn insert_all(
     bulk::insert(tx, INSERT, rows).await?;
     bulk::insert(tx, INSERT_ATTRIBUTE, of_attributes).await?;
     namings::note(tx, realm, named).await?;
-    for (bucket, count) in counts {
-        tx.exec(COUNT_UP, args![realm.as_str(), bucket, count]).await?;
-    }
+    let counts = counts.into_iter().map(|(bucket, count)| args![realm.as_str(), bucket, count]).collect();
+    bulk::insert(tx, COUNT_UP, counts).await?;
     role_lists::add_to_users(tx, realm, users.iter().map(|new| (&new.user.id, new.roles))).await?;
     bulk::insert(tx, JOIN_GROUP, memberships(realm, users)).await?;
     credentials::insert_all(tx, realm, users.iter().map(|new| (&new.user.id, new.credentials))).await?;

@@ -1,5 +1,6 @@
 //! What the families promise, on every database.
 
+mod records;
 mod search;
 mod shortlists;
 

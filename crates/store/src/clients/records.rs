@@ -1,0 +1,142 @@
+//! Reads clients together with their scope mappings, in one statement, for the caches.
+
+use std::collections::HashMap;
+
+use keyraft_model::{Client, ClientUuid, RealmId, RoleId, UserId};
+
+use super::from_row;
+use crate::{
+    Error, Source, Sql, Versioned,
+    source::{Row, args},
+    sql::statements,
+};
+
+// Columns: the client's id, a value, a version, and the kind of the value.
+statements! {
+    FIND = "SELECT id, doc, ver, 'client' FROM client WHERE realm_id = $1 AND id = $2 \
+            UNION ALL SELECT client_id, role_id, 0, 'role' FROM client_role WHERE realm_id = $1 AND client_id = $2";
+    FIND_BY_CLIENT_ID = "SELECT id, doc, ver, 'client' FROM client WHERE realm_id = $1 AND client_id = $2 \
+            UNION ALL SELECT c.id, m.role_id, 0, 'role' FROM client c \
+            JOIN client_role m ON m.realm_id = c.realm_id AND m.client_id = c.id \
+            WHERE c.realm_id = $1 AND c.client_id = $2";
+    FIND_MANY = "WITH c AS (SELECT id, doc, ver FROM client WHERE realm_id = $1 AND id IN ( \
+            $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, \
+            $23, $24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37, $38, $39, $40, $41, $42, \
+            $43, $44, $45, $46, $47, $48, $49, $50, $51, $52, $53, $54, $55, $56, $57, $58, $59, $60, $61, $62, \
+            $63, $64, $65)) \
+            SELECT id, doc, ver, 'client' FROM c UNION ALL SELECT c.id, m.role_id, 0, 'role' FROM c \
+            JOIN client_role m ON m.realm_id = $1 AND m.client_id = c.id";
+    PAGE = "WITH c AS (SELECT id, doc, ver FROM client WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT $3) \
+            SELECT id, doc, ver, 'client' FROM c \
+            UNION ALL SELECT c.id, m.role_id, 0, 'role' FROM c \
+            JOIN client_role m ON m.realm_id = $1 AND m.client_id = c.id \
+            UNION ALL SELECT c.id, u.id, u.ver, 'account' FROM c \
+            JOIN usr u ON u.realm_id = $1 AND u.service_client_id = c.id AND u.service_client_id <> ''";
+}
+
+/// The number of ids that [`find_many`] asks for in one statement.
+pub const MANY: usize = 64;
+/// The number of clients in a [`Page`].
+const PAGE_SIZE: u8 = 100;
+
+/// A client with its scope mappings.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct ClientRecord {
+    /// The client.
+    pub client: Client,
+    /// The roles that its tokens may carry without full scope, by id.
+    pub scope_mappings: Vec<RoleId>,
+}
+
+/// Consecutive clients of a realm.
+#[derive(Debug, Default)]
+pub struct Page {
+    /// The clients. One that cannot be read does not hide the others.
+    pub clients: Vec<Result<Versioned<ClientRecord>, Error>>,
+    /// The ids of their service accounts, with the versions of those users.
+    pub service_accounts: HashMap<ClientUuid, Versioned<UserId>>,
+    /// The id after which the next page starts, if there may be one.
+    pub next: Option<ClientUuid>,
+}
+
+/// The client of that id.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn find(
+    on: &impl Source,
+    realm: &RealmId,
+    id: &ClientUuid,
+) -> Result<Option<Versioned<ClientRecord>>, Error> {
+    let rows = on.rows(FIND, args![realm.as_str(), id.as_str()]).await?;
+    assemble(on, realm, FIND, &rows)?.clients.pop().transpose()
+}
+
+/// The client of that `client_id`; case counts.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn find_by_client_id(
+    on: &impl Source,
+    realm: &RealmId,
+    client_id: &str,
+) -> Result<Option<Versioned<ClientRecord>>, Error> {
+    let rows = on.rows(FIND_BY_CLIENT_ID, args![realm.as_str(), client_id]).await?;
+    assemble(on, realm, FIND_BY_CLIENT_ID, &rows)?.clients.pop().transpose()
+}
+
+/// The clients of those ids that exist, in no order.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn find_many(
+    on: &impl Source,
+    realm: &RealmId,
+    ids: &[&ClientUuid],
+) -> Result<Vec<Versioned<ClientRecord>>, Error> {
+    let mut found = Vec::with_capacity(ids.len());
+    for some in ids.chunks(MANY) {
+        let mut args = args![realm.as_str()];
+        args.extend((0..MANY).map(|at| some.get(at).map_or("", |id| id.as_str()).into()));
+        for client in assemble(on, realm, FIND_MANY, &on.rows(FIND_MANY, args).await?)?.clients {
+            found.push(client?);
+        }
+    }
+    Ok(found)
+}
+
+/// Up to 100 clients whose ids follow `after`. The empty id precedes all.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn page(on: &impl Source, realm: &RealmId, after: &ClientUuid) -> Result<Page, Error> {
+    let rows = on.rows(PAGE, args![realm.as_str(), after.as_str(), i64::from(PAGE_SIZE)]).await?;
+    assemble(on, realm, PAGE, &rows)
+}
+
+fn assemble(on: &impl Source, realm: &RealmId, sql: Sql, rows: &[Row]) -> Result<Page, Error> {
+    let (mut page, mut clients) = (Page::default(), Vec::new());
+    let mut mappings: HashMap<ClientUuid, Vec<RoleId>> = HashMap::new();
+    for row in rows {
+        let id: ClientUuid = row.id(sql, 0)?;
+        match row.text(sql, 3)?.as_str() {
+            "client" => clients.push((id, row)),
+            "role" => mappings.entry(id).or_default().push(row.id(sql, 1)?),
+            _ => {
+                page.service_accounts.insert(id, Versioned { value: row.id(sql, 1)?, ver: row.int(sql, 2)? });
+            }
+        }
+    }
+    if clients.len() >= PAGE_SIZE.into() {
+        page.next = clients.iter().map(|(id, _)| id).max().cloned();
+    }
+    for (id, row) in clients {
+        let mut scope_mappings = mappings.remove(&id).unwrap_or_default();
+        scope_mappings.sort_unstable();
+        page.clients.push(from_row(on, realm, sql, row).map(|Versioned { value: client, ver }| Versioned {
+            value: ClientRecord { client, scope_mappings },
+            ver,
+        }));
+    }
+    Ok(page)
+}
