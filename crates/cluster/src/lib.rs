@@ -40,6 +40,7 @@ pub use engine::entities::CopySource;
 pub use engine::types::Member;
 pub use error::Error;
 pub use lookout::{Neighbour, Sight, look_around};
+pub use machine::journal::Applied;
 pub use members::{ClusterRow, Founder, Founding, Node, Patience, Registry, RegistryError, Role, Status};
 pub use net::{CaSeed, Formation, NetworkSettings, Tls, bind};
 pub use operations::{Operation, Operators};

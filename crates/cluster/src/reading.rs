@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UserId};
 
 use crate::{
-    Cluster, CopySource, Error, View,
+    Applied, Cluster, CopySource, Error, View,
     backing::Whose,
     command::{ChangeRecord, Used},
     session::{Kind, UserSession},
@@ -174,6 +174,18 @@ impl Cluster {
     /// The last change of an entity that was applied here, if it is among the newest 100,000.
     pub fn change_of(&self, kind: &str, realm: &RealmId, entity: &str) -> Option<ChangeRecord> {
         self.shared().read().changes.of(kind, realm, entity)
+    }
+
+    /// The entity changes and sign-ins that this node has applied since the last call, for a single consumer.
+    ///
+    /// Returns `None` if some may be missing: on the first call, after a snapshot, or after more than 4,096.
+    pub fn take_applied(&self) -> Option<Vec<Applied>> {
+        self.shared().take_applied()
+    }
+
+    /// The state as this node has applied it. Unlike [`Cluster::view`] it may be stale, so it must not decide a request.
+    pub fn local_view(&self) -> View {
+        View::new(Arc::clone(self.shared()))
     }
 
     /// The cluster's epoch: a number of another one says nothing in this.

@@ -73,6 +73,11 @@ impl Shared {
         self.epoch.store(epoch, Ordering::Release);
     }
 
+    /// See [`crate::Cluster::take_applied`].
+    pub(crate) fn take_applied(&self) -> Option<Vec<crate::Applied>> {
+        self.write().changes.journal.take()
+    }
+
     /// The epoch that the state is of. Costs nothing.
     pub(crate) fn epoch(&self) -> u64 {
         self.epoch.load(Ordering::Acquire)

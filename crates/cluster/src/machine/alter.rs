@@ -98,6 +98,10 @@ impl State {
     fn alter_session(&mut self, sid: Sid, session: &UserSession, row: RowFollows) {
         let key = (sid, session.kind);
         let old = self.slot(sid.slot()).sessions.get(&key).map(|old| old.row);
+        if old.is_none() {
+            let signed_in = || super::journal::Applied::SignedIn(session.realm.clone(), session.user.clone());
+            self.changes.journal.record(signed_in);
+        }
         let most = old.map_or(session.expires, |old| old.most.max(session.expires));
         let row = match (old, row) {
             (Some(old), RowFollows::NotYet) => RowMark { is_behind: true, most, ..old },

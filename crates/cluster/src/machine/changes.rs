@@ -15,6 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::{
     command::{ChangeRecord, ChangedEntity},
     handle::digest,
+    machine::journal::{Applied, Journal},
 };
 
 /// Entities that are remembered.
@@ -30,11 +31,19 @@ pub(crate) struct Changes {
     by_age: BTreeSet<(u64, Key)>,
     seq: u64,
     forgotten: u64,
+    /// Local to this node: neither stored nor compared.
+    pub(crate) journal: Journal,
 }
 
 impl Default for Changes {
     fn default() -> Self {
-        Self { parts: vec![Arc::default(); 256], by_age: BTreeSet::new(), seq: 0, forgotten: 0 }
+        Self {
+            parts: vec![Arc::default(); 256],
+            by_age: BTreeSet::new(),
+            seq: 0,
+            forgotten: 0,
+            journal: Journal::default(),
+        }
     }
 }
 
@@ -43,6 +52,7 @@ impl Changes {
     pub(crate) fn note(&mut self, entries: &[ChangedEntity]) {
         self.seq += 1;
         for entry in entries {
+            self.journal.record(|| Applied::Changed(entry.clone()));
             let key = key_of(&entry.kind, &entry.realm, &entry.entity);
             let known = self.parts[usize::from(key[0])].get(&key).copied();
             let ver = known.map_or(entry.ver, |known| known.ver.max(entry.ver));
@@ -87,7 +97,7 @@ impl Changes {
 
     /// What a snapshot needs, sharing the parts.
     pub(crate) fn shared(&self) -> Self {
-        Self { parts: self.parts.clone(), by_age: BTreeSet::new(), ..*self }
+        Self { parts: self.parts.clone(), by_age: BTreeSet::new(), journal: Journal::default(), ..*self }
     }
 }
 

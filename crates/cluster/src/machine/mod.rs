@@ -13,6 +13,7 @@ pub(crate) mod dirty;
 pub(crate) mod entry;
 pub(crate) mod fences;
 pub(crate) mod image;
+pub(crate) mod journal;
 pub(crate) mod names;
 pub(crate) mod origins;
 pub(crate) mod packed;

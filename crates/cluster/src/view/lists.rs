@@ -1,6 +1,6 @@
 //! Lists and counts of sessions.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_model::{ClientUuid, RealmId, UserId};
 
@@ -79,6 +79,23 @@ impl View {
             .flat_map(move |realm| (0..SLOTS).flat_map(move |slot| state.slot(slot).sessions_of_realm(realm)))
             .filter(move |key| key.1 == kind)
             .filter_map(move |(sid, kind)| user_sessions::live(state, sid, kind, now))
+    }
+
+    /// The users of a realm who have a live session in memory, each once. The state is locked for one slot at a time.
+    pub fn signed_in_users(&self, realm: &RealmId) -> impl Iterator<Item = UserId> {
+        let has_sessions = {
+            let state = self.shared.read();
+            let count = |number, kind| state.counters.of_realm(number, kind);
+            let number = state.names.find(realm.as_str());
+            number.is_some_and(|number| count(number, Kind::Online) + count(number, Kind::Offline) > 0)
+        };
+        (0..if has_sessions { SLOTS } else { 0 }).flat_map(move |slot| {
+            let state = self.shared.read();
+            let number = state.names.find(realm.as_str());
+            let keys = number.into_iter().flat_map(|number| state.slot(slot).sessions_of_realm(number));
+            let sessions = keys.filter_map(|(sid, kind)| user_sessions::live(&state, sid, kind, self.now));
+            sessions.map(|session| session.user).collect::<BTreeSet<_>>()
+        })
     }
 
     /// How many live sessions a user has.

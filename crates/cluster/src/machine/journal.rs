@@ -1,0 +1,56 @@
+//! Records recent entity changes and sign-ins for this node's disk cache. The journal is not replicated state.
+
+use keyraft_model::{RealmId, UserId};
+
+use crate::command::ChangedEntity;
+
+/// The number of events after which an unread journal is dropped.
+const MOST: usize = 4_096;
+
+/// An applied event that concerns cached entities.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Applied {
+    /// A realm, client or user changed in the database.
+    Changed(ChangedEntity),
+    /// A session of that user began.
+    SignedIn(RealmId, UserId),
+}
+
+/// The events since the last [`Journal::take`]. Nothing is recorded before the first one, or after an overflow.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Journal(Option<Vec<Applied>>);
+
+impl Journal {
+    /// Appends an event.
+    pub(crate) fn record(&mut self, event: impl FnOnce() -> Applied) {
+        match &mut self.0 {
+            Some(events) if events.len() < MOST => events.push(event()),
+            _ => self.0 = None,
+        }
+    }
+
+    /// Empties the journal and returns its events; `None` if any may be missing.
+    pub(crate) fn take(&mut self) -> Option<Vec<Applied>> {
+        self.0.replace(Vec::new())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_journal_reports_that_it_is_new_or_has_overflowed() {
+        let event = || Applied::SignedIn("lab".into(), "alice".into());
+        let mut journal = Journal::default();
+        journal.record(event);
+        assert_eq!(journal.take(), None);
+
+        journal.record(event);
+        assert_eq!(journal.take(), Some(vec![event()]));
+
+        (0..MOST + 2).for_each(|_| journal.record(event));
+        assert_eq!(journal.take(), None);
+        assert_eq!(journal.take(), Some(Vec::new()));
+    }
+}
