@@ -28,6 +28,7 @@ mod crash;
 mod database_settings;
 mod device;
 mod discovery;
+mod distance;
 mod docs;
 mod doors;
 mod eligibility;

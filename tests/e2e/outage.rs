@@ -209,12 +209,17 @@ async fn a_code_that_cannot_be_judged_now_is_good_later() -> Result<()> {
     let realm = house.keyraft.realm("later", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let code = shop.code(&mut Agent::new(&house.keyraft), &alice).await?;
-    // No copy of her is current after this.
-    let password = json!({ "type": "password", "value": "another long walk" });
-    let path = realm.path(&format!("/users/{}/reset-password", alice.id));
-    house.keyraft.admin(Method::PUT, &path, Some(password)).await?;
 
     house.proxy.set(Weather::Broken);
+    // After this the server has her neither in memory nor on disk.
+    house.keyraft.crash().await?;
+    let (_, data) = house.keyraft.inside().context("a server of the test's own")?;
+    for folder in std::fs::read_dir(data.join("copies"))? {
+        let folder = folder?;
+        if folder.file_name() != "realms" {
+            std::fs::remove_dir_all(folder.path())?;
+        }
+    }
     let mut answer = shop.redeem(&code).await?;
     assert_eq!(answer.status, 503, "{}", answer.body);
     house.proxy.set(Weather::Clear);

@@ -1,50 +1,53 @@
-//! While the database does not answer: what this node, or a peer, has read before and the log has not overtaken.
+//! Serves reads from this node's or a peer's cache while the database is unavailable or slow.
 //!
-//! Reads ask the database first and come here only when it cannot say. What nobody holds stays an error, never a "no":
-//! a name without a copy may be anybody's.
+//! An entry is used only if the Raft log has not invalidated it. A miss is `Unavailable`, never "not found".
 
 use std::{sync::Arc, time::Duration};
 
+use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UserId};
-use keyraft_store::{RealmParts, changes::Kind};
+use keyraft_store::{RealmParts, changes::Kind, clients::records::ClientRecord};
 
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
-    cache::{Name, Reading},
     copies::{Copy, Key},
 };
 
-/// How long one read by key may take before the database counts as away.
-const DEADLINE: Duration = Duration::from_millis(1_500);
+/// The time after which a read is answered from the cache if possible.
+pub(crate) const PATIENCE: Duration = Duration::from_millis(1_500);
 
-/// What is copied of a client.
-#[derive(Debug, serde::Serialize, serde::Deserialize)]
-pub(crate) struct ClientCopy {
-    client: keyraft_model::Client,
-    scope_mappings: Vec<keyraft_model::RoleId>,
-}
-
-impl From<&ClientView> for ClientCopy {
-    fn from(view: &ClientView) -> Self {
-        Self { client: view.client.clone(), scope_mappings: view.scope_mappings.clone() }
-    }
-}
-
-/// The answer of the database, or that it does not answer. One that hangs is away like one that refuses.
+/// The result of `read`, or that of `cached` if the database is unavailable or takes more than 1.5 s.
+///
+/// After a miss it waits for the database for as long as the store considers it alive.
 ///
 /// # Errors
-/// What the read returned; [`keyraft_store::Error::Unavailable`] after 1.5 s.
-pub(crate) fn ask<T>(
-    read: impl Future<Output = Result<T, keyraft_store::Error>>,
-) -> impl Future<Output = Result<T, keyraft_store::Error>> {
-    // Boxed here: who finds what he wants in the caches carries none of it along.
-    let read = Box::pin(read);
-    async move {
-        match tokio::time::timeout(DEADLINE, read).await {
-            Ok(answer) => answer,
-            Err(_) => Err(keyraft_store::Error::Unavailable { statement: "a read by key", source: None }),
+/// Those of `read`.
+pub(crate) async fn or_cached<T>(
+    mut read: BoxFuture<'_, Result<T, Arc<keyraft_store::Error>>>,
+    mut cached: BoxFuture<'_, Option<T>>,
+) -> Result<T, Error> {
+    let (answer, has_missed) = if let Ok(answer) = tokio::time::timeout(PATIENCE, &mut read).await {
+        (answer, false)
+    } else {
+        tokio::select! {
+            answer = &mut read => (answer, false),
+            found = &mut cached => match found {
+                Some(found) => return Ok(found),
+                None => (read.await, true),
+            },
         }
+    };
+    let error = match answer {
+        Ok(value) => return Ok(value),
+        Err(error) => error,
+    };
+    if is_away(&error) {
+        if !has_missed && let Some(found) = cached.await {
+            return Ok(found);
+        }
+        metrics::counter!("keyraft_database_away_total").increment(1);
     }
+    Err(Arc::try_unwrap(error).map_or_else(|shared| Error::Unavailable(Box::new(shared)), Error::from))
 }
 
 /// Whether an error says nothing about what was asked.
@@ -53,51 +56,6 @@ pub(crate) fn is_away(error: &keyraft_store::Error) -> bool {
 }
 
 impl Core {
-    /// Keeps what was read of a realm, in memory and on disk.
-    pub(crate) fn keep_realm(&self, reading: Reading, parts: RealmParts) -> Arc<RealmView> {
-        let (ledger, as_of, ver) = (self.caches.ledger(), reading.as_of, parts.ver);
-        let (name, id) = (parts.realm.realm.as_str(), parts.realm.id.as_str());
-        self.copies.keep(&Key::Realm(name), &Copy::new(ledger, as_of, ver, &parts));
-        self.copies.keep(&Key::RealmId(id), &Copy::new(ledger, as_of, ver, name));
-        let view = Arc::new(RealmView::of(parts));
-        self.caches.keep_realm(reading, &view);
-        view
-    }
-
-    /// Keeps what was read of a client.
-    pub(crate) fn keep_client(&self, reading: Reading, realm: &RealmId, view: ClientView) -> Arc<ClientView> {
-        let (name, id) = (view.client.client_id.as_str(), view.client.id.as_str());
-        let copy = Copy::new(self.caches.ledger(), reading.as_of, view.ver, ClientCopy::from(&view));
-        self.copies.keep(&Key::Client(realm.as_str(), name), &copy);
-        self.copies.keep(&Key::ClientId(realm.as_str(), id), &copy);
-        let view = Arc::new(view);
-        self.caches.keep_client(reading, realm, &view);
-        view
-    }
-
-    /// Keeps what was read of a user.
-    pub(crate) fn keep_user(
-        &self,
-        reading: Reading,
-        realm: &RealmId,
-        user: UserRecord,
-        ver: i64,
-    ) -> Arc<UserRecord> {
-        let key = Key::User(realm.as_str(), user.user.id.as_str());
-        self.copies.keep(&key, &Copy::new(self.caches.ledger(), reading.as_of, ver, &user));
-        let user = Arc::new(user);
-        self.caches.keep_user(reading, realm, &user, ver);
-        user
-    }
-
-    /// Keeps who a client's service account is.
-    pub(crate) fn keep_service_account(&self, realm: &RealmId, client: &ClientUuid, id: &UserId) {
-        self.caches.people.keep_name(realm, Name::Service(client.clone()), id);
-        let key = Key::Service(realm.as_str(), client.as_str());
-        let ledger = self.caches.ledger();
-        self.copies.keep(&key, &Copy::new(ledger, ledger.seq(), 0, id.as_str()));
-    }
-
     /// The realm of that name, by what was read before.
     pub(crate) async fn copied_realm(&self, name: &str) -> Option<Arc<RealmView>> {
         let reading = self.caches.reading();
@@ -113,22 +71,26 @@ impl Core {
         Some(view)
     }
 
-    /// The name of a realm, by what was read before.
-    pub(crate) async fn copied_realm_name(&self, id: &RealmId) -> Option<String> {
-        let copy: Copy<String> = self.copy(&Key::RealmId(id.as_str()), |_, _| true).await?;
-        Some(copy.doc)
+    /// The realm of that id from the disk cache.
+    pub(crate) async fn copied_realm_by_id(&self, id: &RealmId) -> Option<Arc<RealmView>> {
+        let name: Copy<String> = self
+            .copy(&Key::RealmId(id.as_str()), |copy, ledger| {
+                copy.is_current(ledger, Kind::Realm, id, id.as_str())
+            })
+            .await?;
+        self.copied_realm(&name.doc).await.filter(|view| view.realm.id == *id)
     }
 
     /// A client by `client_id` or row, by what was read before.
     pub(crate) async fn copied_client(&self, realm: &RealmId, key: Key<'_>) -> Option<Arc<ClientView>> {
         let reading = self.caches.reading();
         let copy = self
-            .copy(&key, |copy: &Copy<ClientCopy>, ledger| {
+            .copy(&key, |copy: &Copy<ClientRecord>, ledger| {
                 copy.is_current(ledger, Kind::Client, realm, copy.doc.client.id.as_str())
             })
             .await?;
         let (ver, as_of) = (copy.ver(), copy.as_of());
-        let ClientCopy { client, scope_mappings } = copy.doc;
+        let ClientRecord { client, scope_mappings } = copy.doc;
         let view = Arc::new(ClientView { client, ver, scope_mappings });
         self.caches.keep_client(reading.of_copy(as_of), realm, &view);
         Some(view)
@@ -151,27 +113,28 @@ impl Core {
     /// Whom a name meant when it was asked for last, if it still fits him.
     pub(crate) async fn remembered_user(&self, realm: &RealmView, typed: &str) -> Option<Arc<UserRecord>> {
         let of = &realm.realm.id;
-        let id = self.caches.people.named(of, Name::Typed(typed.to_owned()))?;
+        let id = self.caches.people.named(of, typed.to_owned())?;
         let found = self.user(realm, &id).await.ok().flatten()?;
         let is_address = realm.realm.login_with_email_allowed && found.user.email.as_deref() == Some(typed);
         (is_address || found.user.username == typed).then_some(found)
     }
 
-    /// Who a client's service account was when it was asked for last.
+    /// The id of a client's service account from the disk cache.
     pub(crate) async fn remembered_service_account(
         &self,
         realm: &RealmId,
         client: &ClientUuid,
     ) -> Option<UserId> {
-        if let Some(id) = self.caches.people.named(realm, Name::Service(client.clone())) {
-            return Some(id);
-        }
         let key = Key::Service(realm.as_str(), client.as_str());
-        let copy: Copy<String> = self.copy(&key, |_, _| true).await?;
+        // Files of earlier releases have no version here. The caller checks the account itself.
+        let is_right = |copy: &Copy<String>, ledger: &dyn crate::cache::ledger::Ledger| {
+            copy.ver() == 0 || copy.is_current(ledger, Kind::User, realm, &copy.doc)
+        };
+        let copy = self.copy(&key, is_right).await?;
         Some(copy.doc.into())
     }
 
-    /// A copy that `is_right`: this node's own, or else a peer's, which is kept here from then on.
+    /// A copy that `is_right`: this node's own, or else a peer's.
     async fn copy<T: serde::de::DeserializeOwned>(
         &self,
         key: &Key<'_>,
@@ -192,8 +155,34 @@ impl Core {
     }
 }
 
-/// Fails with what the database said, now that nobody else can say.
-pub(crate) fn unknown(error: keyraft_store::Error) -> Error {
-    metrics::counter!("keyraft_database_away_total").increment(1);
-    error.into()
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_cache_answers_for_a_late_database_and_a_miss_waits_for_it() {
+        // The read's duration in milliseconds, whether it succeeds, and the cached value; the result and its time.
+        for (millis, succeeds, cached, expected) in [
+            (100, true, Some("cache"), (Some("database"), 100)),
+            (100, false, Some("cache"), (Some("cache"), 100)),
+            (100, false, None, (None, 100)),
+            (9_000, true, Some("cache"), (Some("cache"), 1_500)),
+            (9_000, true, None, (Some("database"), 9_000)),
+            (1_800, false, None, (None, 1_800)),
+        ] {
+            let read = async move {
+                sleep(Duration::from_millis(millis)).await;
+                let outage = keyraft_store::Error::Unavailable { statement: "test", source: None };
+                if succeeds { Ok("database") } else { Err(Arc::new(outage)) }
+            };
+            let began = Instant::now();
+
+            let result = or_cached(read.boxed(), async move { cached }.boxed()).await;
+
+            assert_eq!((result.ok(), began.elapsed().as_millis()), expected);
+        }
+    }
 }

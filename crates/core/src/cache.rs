@@ -5,9 +5,11 @@
 //! at once, before the log has heard of them; a copy whose read began before such a commit is not admitted.
 
 pub(crate) mod ledger;
+pub(crate) mod loads;
 mod people;
 
 use std::{
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -20,7 +22,6 @@ use keyraft_model::{ClientUuid, Credential, RealmId, UserId};
 use keyraft_store::{Db, changes::Kind};
 use quick_cache::sync::Cache;
 
-pub(crate) use self::people::Name;
 use self::{
     ledger::{Ledger, Stamp},
     people::People,
@@ -31,13 +32,17 @@ use crate::{ClientView, Error, RealmView, UserRecord};
 const REALMS: usize = 1_000;
 const CLIENTS: usize = 10_000;
 const USERS: usize = 50_000;
+const STRIPES: u16 = 1_024;
 const KINDS_LIVE: Duration = Duration::from_mins(1);
 
 /// All caches of one node.
 #[derive(Debug)]
 pub struct Caches {
     ledger: Arc<dyn Ledger>,
+    /// The number of changes that this node has committed.
     commits: AtomicU64,
+    /// The number of the last such change, by a hash of its entity. A collision costs one more read.
+    last_commits: Box<[AtomicU64]>,
     realms: Cache<String, Kept<RealmView>>,
     names: Cache<RealmId, String>,
     clients: Cache<(RealmId, String), Kept<ClientView>>,
@@ -71,6 +76,11 @@ impl Reading {
     pub(crate) fn of_copy(self, as_of: u64) -> Self {
         Self { as_of, ..self }
     }
+
+    /// Whether a read that began at `self` sees every change that was known at `other`.
+    pub(crate) fn includes(self, other: Self) -> bool {
+        self.commits >= other.commits && self.as_of >= other.as_of
+    }
 }
 
 impl Caches {
@@ -79,6 +89,7 @@ impl Caches {
         Self {
             ledger,
             commits: AtomicU64::new(0),
+            last_commits: (0..STRIPES).map(|_| AtomicU64::new(0)).collect(),
             realms: Cache::new(REALMS),
             names: Cache::new(REALMS),
             clients: Cache::new(CLIENTS),
@@ -103,8 +114,22 @@ impl Caches {
         self.ledger.of(Kind::Whole, realm, realm.as_str()).map_or(0, |changed| changed.seq)
     }
 
-    fn is_admitted(&self, reading: Reading) -> bool {
-        self.commits.load(Ordering::SeqCst) == reading.commits
+    fn last_commit(&self, kind: Kind, entity: &str) -> &AtomicU64 {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((kind, entity));
+        &self.last_commits[usize::try_from(hash % u64::from(STRIPES)).unwrap_or_default()]
+    }
+
+    fn note_commit(&self, kind: Kind, entity: &str) {
+        let number = self.commits.fetch_add(1, Ordering::SeqCst) + 1;
+        self.last_commit(kind, entity).fetch_max(number, Ordering::SeqCst);
+    }
+
+    /// Whether this node has committed no change of the entity since the read began. Changes of other entities do not
+    /// count: a busy node would otherwise never cache a slow read.
+    fn is_admitted(&self, reading: Reading, kind: Kind, realm: &RealmId, entity: &str) -> bool {
+        let is_older =
+            |kind, entity| self.last_commit(kind, entity).load(Ordering::SeqCst) <= reading.commits;
+        is_older(Kind::Whole, realm.as_str()) && is_older(kind, entity)
     }
 
     /// The realm of that name.
@@ -119,12 +144,17 @@ impl Caches {
         self.realm(&self.names.get(id)?).filter(|view| view.realm.id == *id)
     }
 
+    /// The name that a realm had when it was last cached.
+    pub(crate) fn last_name(&self, id: &RealmId) -> Option<String> {
+        self.names.get(id)
+    }
+
     /// Keeps a realm.
     pub fn keep_realm(&self, reading: Reading, view: &Arc<RealmView>) {
         let (name, stamp) = (&view.realm.realm, Stamp::new(view.ver, reading.as_of));
         self.realms.insert(name.clone(), Kept { value: Arc::clone(view), stamp: Arc::new(stamp) });
         self.names.insert(view.realm.id.clone(), name.clone());
-        if !self.is_admitted(reading) {
+        if !self.is_admitted(reading, Kind::Realm, &view.realm.id, view.realm.id.as_str()) {
             self.realms.remove(name);
         }
     }
@@ -152,7 +182,7 @@ impl Caches {
         let kept = Kept { value: Arc::clone(view), stamp };
         self.clients.insert(by_name.clone(), kept.clone());
         self.clients_by_id.insert(by_id.clone(), kept);
-        if !self.is_admitted(reading) {
+        if !self.is_admitted(reading, Kind::Client, realm, view.client.id.as_str()) {
             self.clients.remove(&by_name);
             self.clients_by_id.remove(&by_id);
         }
@@ -166,7 +196,7 @@ impl Caches {
     /// Keeps a user, whose row has that version.
     pub fn keep_user(&self, reading: Reading, realm: &RealmId, user: &Arc<UserRecord>, ver: i64) {
         self.people.keep_record(realm, user, Stamp::new(ver, reading.as_of));
-        if !self.is_admitted(reading) {
+        if !self.is_admitted(reading, Kind::User, realm, user.user.id.as_str()) {
             self.people.drop(realm, &user.user.id);
         }
     }
@@ -185,14 +215,14 @@ impl Caches {
         held: &[Credential],
     ) {
         self.people.keep_credentials(realm, id, held, reading.as_of);
-        if !self.is_admitted(reading) {
+        if !self.is_admitted(reading, Kind::User, realm, id.as_str()) {
             self.people.drop(realm, id);
         }
     }
 
     /// A realm changed, or something that its view holds (roles, scopes, groups, flows, keys).
     pub fn drop_realm(&self, realm: &RealmId) {
-        self.commits.fetch_add(1, Ordering::SeqCst);
+        self.note_commit(Kind::Realm, realm.as_str());
         // By id, not by name: the change may have been a new name.
         self.realms.retain(|_, kept| kept.value.realm.id != *realm);
         self.hash_kinds.remove(realm);
@@ -200,19 +230,20 @@ impl Caches {
 
     /// A client changed.
     pub fn drop_client(&self, realm: &RealmId, id: &ClientUuid) {
-        self.commits.fetch_add(1, Ordering::SeqCst);
+        self.note_commit(Kind::Client, id.as_str());
         self.clients_by_id.remove(&(realm.clone(), id.clone()));
         self.clients.retain(|(of, _), kept| of != realm || kept.value.client.id != *id);
     }
 
     /// A user changed.
     pub fn drop_user(&self, realm: &RealmId, id: &UserId) {
-        self.commits.fetch_add(1, Ordering::SeqCst);
+        self.note_commit(Kind::User, id.as_str());
         self.people.drop(realm, id);
     }
 
     /// Everything of a realm may have changed: an import, or the realm is gone.
     pub fn drop_all(&self, realm: &RealmId) {
+        self.note_commit(Kind::Whole, realm.as_str());
         self.drop_realm(realm);
         self.clients.retain(|(of, _), _| of != realm);
         self.clients_by_id.retain(|(of, _), _| of != realm);
@@ -243,5 +274,31 @@ impl Caches {
             .collect();
         self.hash_kinds.insert(realm.clone(), (Instant::now(), Arc::clone(&kinds)));
         Ok(kinds)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_model::User;
+
+    use super::{ledger::tests::Paper, *};
+
+    #[test]
+    fn a_read_is_cached_unless_its_own_entity_was_committed_meanwhile() {
+        let caches = Caches::new(Arc::new(Paper::default()));
+        let (lab, alice) = (RealmId::from("lab"), UserId::from("alice"));
+        let user = User { id: alice.clone(), ..User::default() };
+        let record = Arc::new(UserRecord { user, ..UserRecord::default() });
+        let is_cached_after = |commit: &dyn Fn()| {
+            let reading = caches.reading();
+            commit();
+            caches.keep_user(reading, &lab, &record, 1);
+            caches.user(&lab, &alice).is_some()
+        };
+
+        assert!(is_cached_after(&|| caches.drop_user(&lab, &"bob".into())));
+        assert!(!is_cached_after(&|| caches.drop_user(&lab, &alice)));
+        assert!(is_cached_after(&|| caches.drop_all(&"other".into())));
+        assert!(!is_cached_after(&|| caches.drop_all(&lab)));
     }
 }

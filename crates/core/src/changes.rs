@@ -18,7 +18,7 @@ use keyraft_store::{
 };
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::{Core, cache::Caches, log::Log, loops::Pulse};
+use crate::{Core, cache::Caches, copies::fill::Writers, log::Log, loops::Pulse};
 
 /// How often rows are looked for. Twice, and a change of a dead node is told: within two seconds on a busy machine too.
 const EVERY: Duration = Duration::from_millis(500);
@@ -46,12 +46,13 @@ fn empty(caches: &Caches, change: &Change) {
 pub(crate) fn after_commit(
     caches: Arc<Caches>,
     log: Log,
+    writers: Arc<Writers>,
 ) -> impl Fn(Db, Vec<Change>) -> AfterCommit + Send + Sync + 'static {
     move |store, committed| {
         for change in &committed {
             empty(&caches, change);
         }
-        let telling = tokio::spawn(told(store, log.clone(), committed));
+        let telling = tokio::spawn(told(store, log.clone(), Arc::clone(&writers), committed));
         Box::pin(async move {
             // Who gives up waiting has committed all the same; the row stands until somebody told it.
             let _ = tokio::time::timeout(TELLING, telling).await;
@@ -59,12 +60,13 @@ pub(crate) fn after_commit(
     }
 }
 
-async fn told(store: Db, log: Log, committed: Vec<Change>) {
+async fn told(store: Db, log: Log, writers: Arc<Writers>, committed: Vec<Change>) {
     match log.tell(&committed).await {
         Ok(()) => {
             // Nobody needs to wait for this.
             tokio::spawn(async move { forget(&store, &committed).await });
-            log.applied_everywhere().await;
+            // The change made every cached copy stale, so an outage that begins now needs the new one.
+            tokio::join!(log.applied_everywhere(), writers.wait());
         }
         Err(error) => tracing::warn!(%error, "a change was not told to the log yet"),
     }

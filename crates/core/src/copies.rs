@@ -1,23 +1,39 @@
-//! Sealed copies of entities on this node's disk: what lets it serve while the database is away, after a restart too.
+//! Keeps encrypted copies of realms, clients and users on this node's disk, to serve while the database is unavailable.
 //!
-//! Whatever a read brings from the database is written here, sealed under a key of its own and bound to its place, with
-//! its version and how far the log had come; a copy is believed as one in memory is (`cache::ledger`). Writing happens behind
-//! the request and may be left out: a copy that is missing is a miss, never an error. Files are bounded, the oldest go.
+//! A file is bound to its key and carries the entity's version and the last change applied when it was read, so it is
+//! validated like an entry in memory (`cache::ledger`). Requests write what they read, and [`fill`] adds the rest.
+//! A missing or unreadable file is a miss, never an error.
 
+mod entry;
+pub mod fill;
 mod folder;
 
-use std::{path::Path, sync::Arc};
+use std::{
+    io,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use keyraft_crypto::seal::DataKeys;
 use keyraft_model::RealmId;
 use keyraft_store::changes::Kind;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use tokio::sync::mpsc;
+use tokio::{
+    sync::{mpsc, oneshot},
+    task::spawn_blocking,
+};
 
-use self::folder::Folder;
+pub(crate) use self::entry::Entry;
+use self::{
+    entry::Area,
+    folder::{Folder, Listing},
+};
 use crate::cache::ledger::{Ledger, Stamp};
 
-/// Copies that may wait to be written; past that they are left out.
+/// The number of entities that may wait to be written.
 const QUEUE: usize = 256;
 
 /// What a copy is found by.
@@ -90,26 +106,49 @@ pub struct Copies(Option<Arc<Inner>>);
 
 #[derive(Debug)]
 struct Inner {
+    files: Arc<Files>,
+    queue: mpsc::Sender<Job>,
+}
+
+#[derive(Debug)]
+struct Files {
     keys: DataKeys,
-    folder: Folder,
-    queue: mpsc::Sender<(String, Vec<u8>)>,
+    realms: Folder,
+    /// Earlier releases kept realms and clients here too.
+    users: Folder,
+    /// Whether a write has failed since [`Copies::take_failure`].
+    has_failed: AtomicBool,
+}
+
+/// Work for the single writer.
+#[derive(Debug)]
+enum Job {
+    Write(Entry),
+    /// Deletes those of the listed files of [`Area::Realms`] that were not written since.
+    Prune(Listing),
+    /// Signals, by being dropped, that the jobs before it are done.
+    Flush(oneshot::Sender<()>),
 }
 
 impl Copies {
     /// In a folder, made when something is kept; must be called within the async runtime.
     pub fn open(folder: &Path, keys: &DataKeys) -> Self {
-        let folder = Folder::new(folder);
-        let (queue, mut waiting) = mpsc::channel::<(String, Vec<u8>)>(QUEUE);
-        let into = folder.clone();
+        let files = Arc::new(Files {
+            keys: keys.derive("copies", ""),
+            realms: Folder::new(&folder.join("realms")),
+            users: Folder::new(folder),
+            has_failed: AtomicBool::new(false),
+        });
+        let (queue, mut waiting) = mpsc::channel(QUEUE);
+        let writer = Arc::clone(&files);
         // It ends with the last handle.
         tokio::spawn(async move {
-            while let Some((name, sealed)) = waiting.recv().await {
-                if let Err(error) = into.put(name, sealed).await {
-                    tracing::debug!(%error, "a local copy was not written");
-                }
+            while let Some(job) = waiting.recv().await {
+                let writer = Arc::clone(&writer);
+                let _ = spawn_blocking(move || writer.run(job)).await;
             }
         });
-        Self(Some(Arc::new(Inner { keys: keys.derive("copies", ""), folder, queue })))
+        Self(Some(Arc::new(Inner { files, queue })))
     }
 
     /// None at all: nothing is kept and nothing is found.
@@ -117,14 +156,57 @@ impl Copies {
         Self(None)
     }
 
-    /// Keeps a copy, soon.
-    pub(crate) fn keep<T: Serialize>(&self, key: &Key<'_>, copy: &Copy<T>) {
-        let Some(inner) = &self.0 else { return };
-        let key = key.bytes();
-        let Ok(plain) = serde_json::to_vec(copy) else { return };
-        let sealed = inner.keys.seal_bytes(&key, &plain);
-        // A full queue: the next read of it will bring it again.
-        let _ = inner.queue.try_send((inner.name(&key), sealed));
+    /// Queues an entry, unless the queue is full: requests never wait for the disk.
+    pub(crate) fn offer(&self, ledger: &dyn Ledger, entry: impl FnOnce() -> Entry) {
+        if let Some(permit) = self.0.as_ref().and_then(|inner| inner.queue.try_reserve().ok()) {
+            enqueue(permit, ledger, entry());
+        }
+    }
+
+    /// Queues an entry as soon as there is room.
+    async fn keep(&self, ledger: &dyn Ledger, entry: Entry) {
+        if let Some(inner) = &self.0
+            && let Ok(permit) = inner.queue.reserve().await
+        {
+            enqueue(permit, ledger, entry);
+        }
+    }
+
+    async fn send(&self, job: Job) {
+        if let Some(inner) = &self.0 {
+            let _ = inner.queue.send(job).await;
+        }
+    }
+
+    /// Waits until everything that was queued before is written.
+    async fn flush(&self) {
+        let (done, is_done) = oneshot::channel();
+        self.send(Job::Flush(done)).await;
+        let _ = is_done.await;
+    }
+
+    /// Whether a write has failed since the last call.
+    fn take_failure(&self) -> bool {
+        self.0.as_ref().is_some_and(|inner| inner.files.has_failed.swap(false, Ordering::Relaxed))
+    }
+
+    /// The files of realms, clients and service accounts.
+    async fn list_realms(&self) -> Listing {
+        let Some(files) = self.0.as_ref().map(|inner| Arc::clone(&inner.files)) else {
+            return Listing::new();
+        };
+        spawn_blocking(move || files.realms.list()).await.unwrap_or_default()
+    }
+
+    /// The file name of a key.
+    fn name(&self, key: &Key<'_>) -> String {
+        self.0.as_ref().map(|inner| inner.files.name(&key.bytes())).unwrap_or_default()
+    }
+
+    /// Whether an area has a file for that key, current or not.
+    async fn has(&self, area: Area, key: &Key<'_>) -> bool {
+        let Some(inner) = &self.0 else { return false };
+        inner.files.folder(area).has(&self.name(key)).await
     }
 
     /// The copy of that key, whether or not it is still right.
@@ -135,13 +217,18 @@ impl Copies {
 
     /// The sealed bytes kept under the bytes of a key: what is given to a peer, who has the same keys.
     pub(crate) async fn find_sealed(&self, key: &[u8]) -> Option<Vec<u8>> {
-        let inner = self.0.as_ref()?;
-        inner.folder.get(inner.name(key)).await
+        let files = &self.0.as_ref()?.files;
+        let name = files.name(key);
+        // A write to `realms` deletes the file in `users`, so one that is in both was last written to `users`.
+        match files.users.get(&name).await {
+            Some(sealed) => Some(sealed),
+            None => files.realms.get(&name).await,
+        }
     }
 
     /// Opens what was sealed for a key, here or at a peer.
     pub(crate) fn open_sealed<T: DeserializeOwned>(&self, key: &Key<'_>, sealed: &[u8]) -> Option<Copy<T>> {
-        let opened = self.0.as_ref()?.keys.open_bytes(&key.bytes(), sealed);
+        let opened = self.0.as_ref()?.files.keys.open_bytes(&key.bytes(), sealed);
         match opened.map(|plain| serde_json::from_slice(&plain)) {
             Ok(Ok(copy)) => Some(copy),
             // Torn, of another key, or of another release: as good as none.
@@ -150,7 +237,46 @@ impl Copies {
     }
 }
 
-impl Inner {
+/// Queues an entry unless it is stale: a slow read must not replace the file that a later one has written.
+fn enqueue(permit: mpsc::Permit<'_, Job>, ledger: &dyn Ledger, entry: Entry) {
+    if entry.is_current(ledger) {
+        permit.send(Job::Write(entry));
+    }
+}
+
+impl Files {
+    fn folder(&self, area: Area) -> &Folder {
+        match area {
+            Area::Realms => &self.realms,
+            Area::Users => &self.users,
+        }
+    }
+
+    fn run(&self, job: Job) {
+        match job {
+            Job::Write(entry) => {
+                if let Err(error) = self.write(&entry)
+                    && !self.has_failed.swap(true, Ordering::Relaxed)
+                {
+                    tracing::warn!(%error, "failed to write to the disk cache");
+                }
+            }
+            Job::Prune(listing) => self.realms.remove_unchanged(&listing),
+            Job::Flush(done) => drop(done),
+        }
+    }
+
+    fn write(&self, entry: &Entry) -> io::Result<()> {
+        for (key, plain) in &entry.files {
+            let name = self.name(key);
+            self.folder(entry.area).put(&name, &self.keys.seal_bytes(key, plain))?;
+            if entry.area == Area::Realms {
+                self.users.remove(&name);
+            }
+        }
+        Ok(())
+    }
+
     /// Names of files tell nothing of what is in them.
     fn name(&self, key: &[u8]) -> String {
         use std::fmt::Write as _;
@@ -163,42 +289,86 @@ impl Inner {
 
 #[cfg(test)]
 mod tests {
+    use std::path::PathBuf;
+
     use keyraft_crypto::seal::DataKey;
+    use keyraft_model::Client;
+    use keyraft_store::{Versioned, clients::records::ClientRecord};
 
     use super::*;
-    use crate::cache::ledger::tests::Paper;
+    use crate::{UserRecord, cache::ledger::tests::Paper};
 
-    async fn kept(copies: &Copies, key: &Key<'_>) -> Option<Copy<String>> {
-        // The writer runs beside the test.
-        for _ in 0..500 {
-            if let Some(copy) = copies.find(key).await {
-                return Some(copy);
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-        }
-        None
+    const SHOP: Key<'static> = Key::Client("lab", "shop");
+
+    fn place() -> (PathBuf, DataKeys) {
+        let folder = std::env::temp_dir().join(format!("keyraft-copies-{}", keyraft_crypto::random::uuid()));
+        (folder, DataKeys::new(vec![DataKey::generate()]).expect("one key"))
+    }
+
+    fn shop(paper: &Paper, ver: i64) -> Entry {
+        let secret = Some("the client's secret".to_owned());
+        let client = Client { id: "id".into(), client_id: "shop".into(), secret, ..Client::default() };
+        let value = ClientRecord { client, scope_mappings: Vec::new() };
+        Entry::client(paper, paper.seq(), &"lab".into(), &Versioned { value, ver })
     }
 
     #[tokio::test]
     async fn a_copy_outlives_the_process_opens_in_its_place_alone_and_shows_nothing() {
-        let folder = std::env::temp_dir().join(format!("keyraft-copies-{}", keyraft_crypto::random::uuid()));
-        let keys = DataKeys::new(vec![DataKey::generate()]).expect("one key");
-        let (paper, shop) = (Paper::default(), Key::Client("lab", "shop"));
-        let copy = Copy::new(&paper, 0, 4, "the client's secret".to_owned());
+        let ((folder, keys), paper) = (place(), Paper::default());
         let first = Copies::open(&folder, &keys);
-        first.keep(&shop, &copy);
-        assert!(kept(&first, &shop).await.is_some());
+        first.offer(&paper, || shop(&paper, 4));
+        first.flush().await;
         drop(first);
 
         let again = Copies::open(&folder, &keys);
-        let found = again.find::<String>(&shop).await.expect("is there");
-        let sealed = again.find_sealed(&shop.bytes()).await.expect("is there");
-        let other = Copies::open(&folder, &DataKeys::new(vec![DataKey::generate()]).expect("one key"));
+        let found = again.find::<ClientRecord>(&SHOP).await.expect("is there");
+        let sealed = again.find_sealed(&SHOP.bytes()).await.expect("is there");
+        let other = Copies::open(&folder, &place().1);
 
-        assert_eq!((found.doc.as_str(), found.ver), ("the client's secret", 4));
+        assert_eq!((found.doc.client.secret.as_deref(), found.ver), (Some("the client's secret"), 4));
         assert!(!sealed.windows(6).any(|part| part == b"secret"));
-        assert!(again.open_sealed::<String>(&Key::Client("lab", "blog"), &sealed).is_none());
-        assert!(other.find::<String>(&shop).await.is_none());
+        assert!(again.open_sealed::<ClientRecord>(&Key::Client("lab", "blog"), &sealed).is_none());
+        assert!(other.find::<ClientRecord>(&SHOP).await.is_none());
+        std::fs::remove_dir_all(folder).expect("is removed");
+    }
+
+    #[tokio::test]
+    async fn a_slow_read_does_not_replace_a_newer_file() {
+        let ((folder, keys), paper) = (place(), Paper::default());
+        let (copies, slow) = (Copies::open(&folder, &keys), shop(&paper, 4));
+        paper.note(Kind::Client, "id", 5);
+
+        copies.keep(&paper, shop(&paper, 5)).await;
+        copies.keep(&paper, slow).await;
+        copies.flush().await;
+
+        assert_eq!(copies.find::<ClientRecord>(&SHOP).await.expect("is there").ver, 5);
+        std::fs::remove_dir_all(folder).expect("is removed");
+    }
+
+    #[tokio::test]
+    async fn files_of_the_previous_release_are_read_until_they_are_replaced() {
+        let ((folder, keys), paper) = (place(), Paper::default());
+        let (copies, alice) = (Copies::open(&folder, &keys), Key::User("lab", "alice"));
+        let files = &copies.0.as_ref().expect("is open").files;
+        for (key, doc) in [
+            (&SHOP, r#"{"client":{"id":"id","clientId":"shop"},"scope_mappings":["r"]}"#),
+            (&alice, r#"{"user":{"id":"alice"},"roles":[],"groups":[],"consents":[]}"#),
+        ] {
+            let plain = format!(r#"{{"epoch":1,"ver":3,"as_of":0,"doc":{doc}}}"#);
+            let sealed = files.keys.seal_bytes(&key.bytes(), plain.as_bytes());
+            Folder::new(&folder).put(&copies.name(key), &sealed).expect("writes");
+        }
+
+        let user = copies.find::<UserRecord>(&alice).await.expect("is read").doc;
+        assert_eq!(user.credentials, None, "unknown credentials must not read as none");
+        assert_eq!(
+            copies.find::<ClientRecord>(&SHOP).await.expect("is read").doc.scope_mappings,
+            ["r".into()]
+        );
+        copies.keep(&paper, shop(&paper, 4)).await;
+        copies.flush().await;
+        assert_eq!(copies.find::<ClientRecord>(&SHOP).await.expect("is read").ver, 4);
         std::fs::remove_dir_all(folder).expect("is removed");
     }
 

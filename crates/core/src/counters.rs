@@ -7,7 +7,7 @@ use keyraft_crypto::otp::{Otp, OtpKind};
 use keyraft_model::{Credential, CredentialId, RealmId, UserId};
 use keyraft_store::credentials;
 
-use crate::{Core, Error, away::ask};
+use crate::{Core, Error};
 
 impl Core {
     /// As [`Core::credentials`], with counters as they stand.
@@ -23,7 +23,7 @@ impl Core {
         if held.iter().all(|credential| counting(credential).is_none()) {
             return Ok(held);
         }
-        let listed = ask(credentials::list(&self.store, realm, user)).await?;
+        let listed = credentials::list(&self.store, realm, user).await?;
         Ok(listed.into_iter().map(|found| found.value).collect())
     }
 

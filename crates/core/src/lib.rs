@@ -47,6 +47,7 @@ pub mod keys;
 pub mod limits;
 pub mod links;
 pub mod lists;
+mod load;
 pub mod localization;
 mod log;
 pub mod logout;
@@ -123,6 +124,10 @@ pub struct Parts {
     pub caches: Arc<Caches>,
     /// Sealed copies on disk.
     pub(crate) copies: Copies,
+    /// The writers that wait for the disk cache.
+    pub(crate) writers: Arc<copies::fill::Writers>,
+    /// The running loads of realms, clients and users.
+    pub(crate) loads: load::Running,
     /// The other members, who have copies too.
     pub(crate) peers: Peers,
     /// What the log says of changed entities.
@@ -154,7 +159,8 @@ impl Core {
     ) -> Self {
         let log = Log::new(cluster.clone());
         let caches = Arc::new(Caches::new(Arc::new(log.clone())));
-        store.on_commit(changes::after_commit(Arc::clone(&caches), log.clone()));
+        let writers = Arc::default();
+        store.on_commit(changes::after_commit(Arc::clone(&caches), log.clone(), Arc::clone(&writers)));
         let events = Events::default();
         events.attach(Arc::clone(&caches));
         let sessions = Sessions::new(cluster.clone());
@@ -170,6 +176,8 @@ impl Core {
             outbound,
             caches,
             copies,
+            writers,
+            loads: load::Running::default(),
             peers: Peers::over(cluster),
             log,
             duty: Duty::default(),

@@ -2,18 +2,13 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
-use keyraft_model::{Client, ClientUuid, Consent, Credential, RealmId, ScopeId, UnixMs, User, UserId, text};
-use keyraft_store::{
-    RolesOf, Versioned, clients, consents, credentials, realm_parts, realms, role_lists, users,
+use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
+use keyraft_model::{
+    ClientUuid, Consent, Credential, CredentialSummary, RealmId, ScopeId, UnixMs, User, UserId, text,
 };
+use keyraft_store::{consents, credentials, users};
 
-use crate::{
-    ClientView, Core, Error, RealmView, UserRecord,
-    away::{ask, is_away, unknown},
-    cache::Name,
-    copies::Key,
-};
+use crate::{ClientView, Core, Error, RealmView, UserRecord, away::or_cached, copies::Key, load::ClientKey};
 
 /// Whether no database can hold that name: nobody has it, and asking would be an error.
 pub(crate) fn is_nobodys(name: &str) -> bool {
@@ -37,16 +32,11 @@ impl Core {
 
     /// Reads a realm that is not cached.
     fn load_realm<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<Arc<RealmView>>, Error>> {
-        Box::pin(async move {
-            let reading = self.caches.reading();
-            match ask(realm_parts::load_by_name(&self.store, name)).await {
-                Ok(parts) => Ok(parts.map(|parts| self.keep_realm(reading, parts))),
-                Err(error) if is_away(&error) => {
-                    self.copied_realm(name).await.map(Some).ok_or_else(|| unknown(error))
-                }
-                Err(error) => Err(error.into()),
-            }
-        })
+        or_cached(
+            self.shared_realm(name).boxed(),
+            self.copied_realm(name).map(|found| found.map(Some)).boxed(),
+        )
+        .boxed()
     }
 
     /// The realm of that row.
@@ -65,19 +55,8 @@ impl Core {
         &'a self,
         id: &'a RealmId,
     ) -> BoxFuture<'a, Result<Option<Arc<RealmView>>, Error>> {
-        Box::pin(async move {
-            let name = match ask(realms::find(&self.store, id)).await {
-                Ok(found) => found.map(|found| found.value.realm),
-                Err(error) if is_away(&error) => {
-                    Some(self.copied_realm_name(id).await.ok_or_else(|| unknown(error))?)
-                }
-                Err(error) => return Err(error.into()),
-            };
-            match name {
-                Some(name) => Ok(self.realm(&name).await?.filter(|view| view.realm.id == *id)),
-                None => Ok(None),
-            }
-        })
+        let copied = self.copied_realm_by_id(id).map(|found| found.map(Some));
+        or_cached(self.shared_realm_by_id(id).boxed(), copied.boxed()).boxed()
     }
 
     /// The client of that `client_id`, disabled ones included.
@@ -101,32 +80,9 @@ impl Core {
         id: &'a RealmId,
         client_id: &'a str,
     ) -> BoxFuture<'a, Result<Option<Arc<ClientView>>, Error>> {
-        Box::pin(async move {
-            let reading = self.caches.reading();
-            let found = ask(async {
-                let Some(found) = clients::find_by_client_id(&self.store, id, client_id).await? else {
-                    return Ok(None);
-                };
-                self.client_of(id, found).await.map(Some)
-            });
-            match found.await {
-                Ok(view) => Ok(view.map(|view| self.keep_client(reading, id, view))),
-                Err(error) if is_away(&error) => {
-                    let copy = self.copied_client(id, Key::Client(id.as_str(), client_id)).await;
-                    copy.map(Some).ok_or_else(|| unknown(error))
-                }
-                Err(error) => Err(error.into()),
-            }
-        })
-    }
-
-    async fn client_of(
-        &self,
-        realm: &RealmId,
-        found: Versioned<Client>,
-    ) -> Result<ClientView, keyraft_store::Error> {
-        let scope_mappings = role_lists::list(&self.store, realm, RolesOf::Client(&found.value.id)).await?;
-        Ok(ClientView { client: found.value, ver: found.ver, scope_mappings })
+        let copied = self.copied_client(id, Key::Client(id.as_str(), client_id)).map(|found| found.map(Some));
+        or_cached(self.shared_client(id, ClientKey::ClientId(client_id.to_owned())).boxed(), copied.boxed())
+            .boxed()
     }
 
     /// The client of that row.
@@ -154,21 +110,9 @@ impl Core {
         of: &'a RealmId,
         id: &'a ClientUuid,
     ) -> BoxFuture<'a, Result<Option<Arc<ClientView>>, Error>> {
-        Box::pin(async move {
-            let reading = self.caches.reading();
-            let found = ask(async {
-                let Some(found) = clients::find(&self.store, of, id).await? else { return Ok(None) };
-                self.client_of(of, found).await.map(Some)
-            });
-            match found.await {
-                Ok(view) => Ok(view.map(|view| self.keep_client(reading, of, view))),
-                Err(error) if is_away(&error) => {
-                    let copy = self.copied_client(of, Key::ClientId(of.as_str(), id.as_str())).await;
-                    copy.map(Some).ok_or_else(|| unknown(error))
-                }
-                Err(error) => Err(error.into()),
-            }
-        })
+        let copied =
+            self.copied_client(of, Key::ClientId(of.as_str(), id.as_str())).map(|found| found.map(Some));
+        or_cached(self.shared_client(of, ClientKey::Id(id.clone())).boxed(), copied.boxed()).boxed()
     }
 
     /// The user of that row, with roles and groups.
@@ -195,16 +139,8 @@ impl Core {
         of: &'a RealmId,
         id: &'a UserId,
     ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
-        Box::pin(async move {
-            let reading = self.caches.reading();
-            match ask(users::load(&self.store, of, id)).await {
-                Ok(found) => Ok(found.map(|found| self.keep_user(reading, of, found.value, found.ver))),
-                Err(error) if is_away(&error) => {
-                    self.copied_user(of, id).await.map(Some).ok_or_else(|| unknown(error))
-                }
-                Err(error) => Err(error.into()),
-            }
-        })
+        let copied = self.copied_user(of, id).map(|found| found.map(Some));
+        or_cached(self.shared_user(of, id).boxed(), copied.boxed()).boxed()
     }
 
     /// The user whom a person means who types `name`: by user name, or by e-mail address where the realm
@@ -229,17 +165,13 @@ impl Core {
             if is_nobodys(&name) {
                 return Ok(None);
             }
-            match ask(self.id_of(realm, &name)).await {
-                Ok(Some(id)) => {
-                    self.caches.people.keep_name(of, Name::Typed(name), &id);
-                    self.user(realm, &id).await
-                }
-                Ok(None) => Ok(None),
-                Err(error) if is_away(&error) => {
-                    self.remembered_user(realm, &name).await.map(Some).ok_or_else(|| unknown(error))
-                }
-                Err(error) => Err(error.into()),
-            }
+            let remembered = self
+                .remembered_user(realm, &name)
+                .map(|found| found.map(|found| Some(found.user.id.clone())));
+            let read = self.id_of(realm, &name).map_err(Arc::new);
+            let Some(id) = or_cached(read.boxed(), remembered.boxed()).await? else { return Ok(None) };
+            self.caches.people.keep_name(of, name, &id);
+            self.user(realm, &id).await
         })
     }
 
@@ -264,16 +196,11 @@ impl Core {
     ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
         Box::pin(async move {
             let of = &realm.realm.id;
-            let id = match ask(users::find_service_account(&self.store, of, client)).await {
-                Ok(Some(found)) => {
-                    self.keep_service_account(of, client, &found.value.id);
-                    found.value.id
-                }
-                Ok(None) => return Ok(None),
-                Err(error) if is_away(&error) => {
-                    self.remembered_service_account(of, client).await.ok_or_else(|| unknown(error))?
-                }
-                Err(error) => return Err(error.into()),
+            let read = users::find_service_account(&self.store, of, client)
+                .map_ok(|found| found.map(|found| found.value.id));
+            let remembered = self.remembered_service_account(of, client).map(|found| found.map(Some));
+            let Some(id) = or_cached(read.map_err(Arc::new).boxed(), remembered.boxed()).await? else {
+                return Ok(None);
             };
             let account = self.user(realm, &id).await?;
             Ok(account.filter(|account| account.user.service_account_client.as_ref() == Some(client)))
@@ -290,16 +217,41 @@ impl Core {
         if let Some(held) = self.caches.credentials(realm, user) {
             return Ok(held);
         }
-        let reading = self.caches.reading();
-        match ask(credentials::list(&self.store, realm, user)).await {
-            Ok(listed) => {
-                let held: Vec<_> = listed.into_iter().map(|found| found.value).collect();
-                self.caches.keep_credentials(reading, realm, user, &held);
-                Ok(held)
+        or_cached(self.load_credentials(realm, user), std::future::ready(None).boxed()).await
+    }
+
+    fn load_credentials<'a>(
+        &'a self,
+        realm: &'a RealmId,
+        user: &'a UserId,
+    ) -> BoxFuture<'a, Result<Vec<Credential>, Arc<keyraft_store::Error>>> {
+        Box::pin(async move {
+            let reading = self.caches.reading();
+            let listed = credentials::list(&self.store, realm, user).await?;
+            let held: Vec<_> = listed.into_iter().map(|found| found.value).collect();
+            self.caches.keep_credentials(reading, realm, user, &held);
+            Ok(held)
+        })
+    }
+
+    /// As [`Core::credentials`], without secrets. Unlike those, summaries are in the disk cache.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`]. Unknown credentials are never an empty list, which would skip a second factor.
+    pub fn credential_summaries<'a>(
+        &'a self,
+        realm: &'a RealmId,
+        user: &'a UserId,
+    ) -> BoxFuture<'a, Result<Vec<CredentialSummary>, Error>> {
+        Box::pin(async move {
+            let summarize = |held: Vec<Credential>| held.into_iter().map(CredentialSummary::from).collect();
+            if let Some(held) = self.caches.credentials(realm, user) {
+                return Ok(summarize(held));
             }
-            Err(error) if is_away(&error) => Err(unknown(error)),
-            Err(error) => Err(error.into()),
-        }
+            // The whole credentials are read where possible, so that this node can check them during a later outage.
+            let cached = async { self.record(realm, user).await.ok()??.credentials.clone() };
+            or_cached(self.load_credentials(realm, user).map_ok(summarize).boxed(), cached.boxed()).await
+        })
     }
 
     /// What a user allowed a client; `None`: he was never asked, or took it back.

@@ -90,6 +90,7 @@ pub(crate) async fn open(
     // They end when the store is closed.
     begin(&loops, "changes", &core, keyraft_core::changes::follow);
     begin(&loops, "primary", &core, follow_primary);
+    begin(&loops, "disk cache", &core, keyraft_core::copies::fill::run);
     begin(&loops, "events", &core, keyraft_core::events::write_behind);
     if config.cluster.is_on() {
         begin(&loops, "jobs", &core, |core, pulse| keyraft_core::jobs::run(core, jobs(), pulse));

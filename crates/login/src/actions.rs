@@ -128,8 +128,11 @@ fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
     {
         names.insert("VERIFY_PROFILE".into());
     }
-    let credentials = journey.credentials.as_deref().unwrap_or_default();
-    if PasswordPolicy::of(realm.password_policy.as_deref()).has_expired(credentials, journey.now) {
+    let password = journey.credentials.iter().flatten().find(|held| held.kind == "password");
+    let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+    if password
+        .is_some_and(|password| policy.is_too_old(keyraft_model::UnixMs(password.created_date), journey.now))
+    {
         names.insert("UPDATE_PASSWORD".into());
     }
     // A link that signs nobody in does what was mailed, whatever request is put beside it.

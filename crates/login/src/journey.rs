@@ -23,7 +23,7 @@ use keyraft_core::{
     flows::providers::Authenticator, required_actions::Action,
 };
 use keyraft_crypto::digest;
-use keyraft_model::{Credential, UnixMs, UserId};
+use keyraft_model::{CredentialSummary, UnixMs, UserId};
 
 use crate::{
     actions,
@@ -51,7 +51,7 @@ pub(crate) struct Journey {
     /// Who signs in, once that is known: from the tab's proofs, else from the live session.
     pub(crate) user: Option<Arc<UserRecord>>,
     /// His credentials, once somebody asked.
-    pub(crate) credentials: Option<Vec<Credential>>,
+    pub(crate) credentials: Option<Vec<CredentialSummary>>,
     /// The roles that conditions of the realm's flows name.
     pub(crate) roles: NamedRoles,
     /// The invitation that the request names, while it is good.
@@ -333,7 +333,7 @@ async fn is_still_good(
     user: Option<&UserRecord>,
 ) -> Result<bool, Error> {
     let Some(user) = user else { return Ok(false) };
-    let credentials = core.credentials(&browser.realm.realm.id, &user.user.id).await?;
+    let credentials = core.credential_summaries(&browser.realm.realm.id, &user.user.id).await?;
     // Whoever confirmed the address elsewhere owns the account, and need not be the one who registered it.
     let awaits_verification = tab.owed.iter().any(|owed| owed == Action::VerifyEmail.alias());
     if tab.door == Door::Registration && awaits_verification && user.user.email_verified {
@@ -343,7 +343,7 @@ async fn is_still_good(
 }
 
 /// A short digest of a user's credentials as they stand.
-pub(crate) fn fingerprint(credentials: &[Credential]) -> Vec<u8> {
+pub(crate) fn fingerprint(credentials: &[CredentialSummary]) -> Vec<u8> {
     let text: String = credentials
         .iter()
         .filter(|credential| credential.kind == "password")

@@ -6,21 +6,12 @@
 
 use std::sync::Arc;
 
-use keyraft_model::{ClientUuid, Credential, RealmId, UserId};
+use keyraft_model::{Credential, RealmId, UserId};
 use keyraft_store::changes::Kind;
 use quick_cache::sync::Cache;
 
 use super::ledger::{Ledger, Stamp};
 use crate::UserRecord;
-
-/// What a user is found by, beside his id.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Name {
-    /// What somebody typed, lower-cased: user name or e-mail address.
-    Typed(String),
-    /// He is the service account of that client.
-    Service(ClientUuid),
-}
 
 type Key = (RealmId, UserId);
 
@@ -32,7 +23,7 @@ type Kept<T> = Arc<(T, Stamp)>;
 pub(crate) struct People {
     records: Cache<Key, Kept<Arc<UserRecord>>>,
     credentials: Cache<Key, Kept<Vec<Credential>>>,
-    names: Cache<(RealmId, Name), UserId>,
+    names: Cache<(RealmId, String), UserId>,
 }
 
 impl People {
@@ -72,12 +63,12 @@ impl People {
         self.credentials.insert((realm.clone(), id.clone()), kept);
     }
 
-    /// Whom a name meant when it was asked for last.
-    pub(crate) fn named(&self, realm: &RealmId, name: Name) -> Option<UserId> {
+    /// The user that a lower-cased username or email address named when it was last looked up.
+    pub(crate) fn named(&self, realm: &RealmId, name: String) -> Option<UserId> {
         self.names.get(&(realm.clone(), name))
     }
 
-    pub(crate) fn keep_name(&self, realm: &RealmId, name: Name, id: &UserId) {
+    pub(crate) fn keep_name(&self, realm: &RealmId, name: String, id: &UserId) {
         self.names.insert((realm.clone(), name), id.clone());
     }
 

@@ -184,9 +184,13 @@ impl PasswordPolicy {
     /// Whether the password among a user's credentials is older than `forceExpiredPasswordChange` allows.
     pub fn has_expired(&self, credentials: &[Credential], now: UnixMs) -> bool {
         let stored = credentials.iter().find(|credential| credential.kind == "password");
-        self.expires_after_days().zip(stored).is_some_and(|(days, stored)| {
-            now.since(UnixMs(stored.created_date)) > DurationMs::from_secs(days.saturating_mul(86_400))
-        })
+        stored.is_some_and(|stored| self.is_too_old(UnixMs(stored.created_date), now))
+    }
+
+    /// Whether a password that was set at `created` must be changed now.
+    pub fn is_too_old(&self, created: UnixMs, now: UnixMs) -> bool {
+        self.expires_after_days()
+            .is_some_and(|days| now.since(created) > DurationMs::from_secs(days.saturating_mul(86_400)))
     }
 
     /// Seconds since the last proof after which a password change asks for a new one, where the policy says so.

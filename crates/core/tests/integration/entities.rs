@@ -228,6 +228,6 @@ async fn what_was_read_serves_while_the_database_is_away_and_after_a_restart() {
 }
 
 fn count_files(folder: &std::path::Path) -> usize {
-    let folders = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    folders.map(|folder| std::fs::read_dir(folder.path()).into_iter().flatten().count()).sum()
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.map(|entry| if entry.path().is_dir() { count_files(&entry.path()) } else { 1 }).sum()
 }

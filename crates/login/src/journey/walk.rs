@@ -124,7 +124,7 @@ impl Journey {
             && let Some(user) = &self.user
         {
             let realm = &self.browser.realm.realm.id;
-            self.credentials = Some(self.core().credentials(realm, &user.user.id).await?);
+            self.credentials = Some(self.core().credential_summaries(realm, &user.user.id).await?);
         }
         Ok(())
     }

@@ -1,0 +1,87 @@
+//! Describes the files that an entity occupies in the disk cache. Neighbouring releases read each other's files.
+
+use keyraft_model::{RealmId, UserId};
+use keyraft_store::{RealmParts, Versioned, changes::Kind, clients::records::ClientRecord};
+use serde::Serialize;
+
+use super::{Copy, Key};
+use crate::{
+    UserRecord,
+    cache::ledger::{Ledger, Stamp},
+};
+
+/// The part of the disk cache that a file belongs to. Each has its own limit, so users cannot displace clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Area {
+    /// Realms, clients and service accounts.
+    Realms,
+    /// Other users.
+    Users,
+}
+
+/// An entity, serialized under each of its keys.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    pub(super) area: Area,
+    /// Keys with their plain content. The key by which the background scan checks the entity is last.
+    pub(super) files: Vec<(Vec<u8>, Vec<u8>)>,
+    kind: Kind,
+    realm: RealmId,
+    id: String,
+    version: Copy<()>,
+}
+
+impl Entry {
+    /// The entry of a realm whose read began at the change number `as_of`.
+    pub(crate) fn realm(ledger: &dyn Ledger, as_of: u64, parts: &RealmParts) -> Self {
+        let (id, name) = (&parts.realm.id, parts.realm.realm.as_str());
+        Self::new(Kind::Realm, id, id.as_str(), Copy::new(ledger, as_of, parts.ver, ()))
+            .with(&Key::Realm(name), parts)
+            .with(&Key::RealmId(id.as_str()), name)
+    }
+
+    /// The entry of a client.
+    pub(crate) fn client(
+        ledger: &dyn Ledger,
+        as_of: u64,
+        realm: &RealmId,
+        found: &Versioned<ClientRecord>,
+    ) -> Self {
+        let client = &found.value.client;
+        Self::new(Kind::Client, realm, client.id.as_str(), Copy::new(ledger, as_of, found.ver, ()))
+            .with(&Key::Client(realm.as_str(), &client.client_id), &found.value)
+            .with(&Key::ClientId(realm.as_str(), client.id.as_str()), &found.value)
+    }
+
+    /// The entry of a user or a service account.
+    pub(crate) fn user(
+        ledger: &dyn Ledger,
+        as_of: u64,
+        realm: &RealmId,
+        found: &Versioned<UserRecord>,
+    ) -> Self {
+        let id: &UserId = &found.value.user.id;
+        let entry = Self::new(Kind::User, realm, id.as_str(), Copy::new(ledger, as_of, found.ver, ()));
+        let entry = match &found.value.user.service_account_client {
+            Some(client) => entry.with(&Key::Service(realm.as_str(), client.as_str()), id),
+            None => Self { area: Area::Users, ..entry },
+        };
+        entry.with(&Key::User(realm.as_str(), id.as_str()), &found.value)
+    }
+
+    fn new(kind: Kind, realm: &RealmId, id: &str, version: Copy<()>) -> Self {
+        Self { area: Area::Realms, files: Vec::new(), kind, realm: realm.clone(), id: id.to_owned(), version }
+    }
+
+    fn with(mut self, key: &Key<'_>, doc: impl Serialize) -> Self {
+        let Copy { epoch, ver, as_of, .. } = self.version;
+        self.files
+            .extend(serde_json::to_vec(&Copy { epoch, ver, as_of, doc }).map(|plain| (key.bytes(), plain)));
+        self
+    }
+
+    /// Whether no change has overtaken the read.
+    pub(super) fn is_current(&self, ledger: &dyn Ledger) -> bool {
+        Stamp::new(self.version.ver, self.version.as_of).is_current(ledger, self.kind, &self.realm, &self.id)
+    }
+}
