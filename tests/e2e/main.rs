@@ -72,6 +72,7 @@ mod possession;
 mod protection;
 mod races;
 mod realm_files;
+mod realm_list;
 mod redirects;
 mod refresh;
 mod refusals;

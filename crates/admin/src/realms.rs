@@ -1,34 +1,15 @@
 //! Realms: listing, creating, reading, changing and deleting them, and a few of their small lists.
 
+mod list;
+
 use keyraft_core::{
     Error as CoreError,
     authority::{MASTER, Right},
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 
+pub(crate) use self::list::list;
 use crate::{context::Context, error::Error, json, nulls, reply::Reply, representation};
-
-/// `GET /admin/realms`: those that the caller has any authority over, whole where he may view them.
-pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
-    let names = if cx.asker.realm.realm.realm == MASTER {
-        cx.core.list_realms().await?.into_iter().map(|realm| realm.realm).collect()
-    } else {
-        vec![cx.asker.realm.realm.realm.clone()]
-    };
-    let mut shown = Vec::new();
-    for name in names {
-        let Some(view) = cx.core.realm(&name).await? else { continue };
-        let authority = cx.core.authority(&cx.asker, &view).await?;
-        if authority.has(Right::ViewRealm) {
-            let whole = || representation::realm(&view);
-            shown.push(if brief { representation::realm_brief(&view.realm) } else { whole() });
-        } else if authority.has(Right::AnyAdmin) {
-            shown.push(json!({"realm": view.realm.realm}));
-        }
-    }
-    if shown.is_empty() { Err(Error::forbidden()) } else { Ok(Reply::Json(shown.into())) }
-}
 
 /// `POST /admin/realms`: a body that does not read has one sentence, whatever is wrong with it.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {

@@ -9,6 +9,8 @@ use serde_json::Value;
 pub(crate) enum Reply {
     /// 200 with JSON.
     Json(Value),
+    /// 200 with JSON that is produced while it is sent.
+    JsonStream(Body),
     /// 200 with JSON, its encoding not named: Keycloak does so here and there.
     PlainJson(Value),
     /// 200 with text.
@@ -34,6 +36,7 @@ impl Reply {
     pub(crate) fn into_response(self) -> Response {
         match self {
             Self::Json(value) => readable(value.to_string(), "application/json;charset=UTF-8"),
+            Self::JsonStream(body) => readable(body, "application/json;charset=UTF-8"),
             Self::PlainJson(value) => readable(value.to_string(), "application/json"),
             Self::Text(text) => readable(text, "text/plain;charset=UTF-8"),
             Self::PlainText(text) => readable(text, "text/plain"),
@@ -70,7 +73,7 @@ pub(crate) fn status(status: StatusCode, body: Body) -> Response {
     response
 }
 
-fn readable(text: String, kind: &'static str) -> Response {
+fn readable(text: impl Into<Body>, kind: &'static str) -> Response {
     let mut response = status(StatusCode::OK, text.into());
     set(&mut response, header::CONTENT_TYPE, kind);
     response

@@ -3,11 +3,7 @@
 mod features;
 mod providers;
 
-use keyraft_core::{
-    authority::{MASTER, Right},
-    mappers::TYPES,
-    policies::password,
-};
+use keyraft_core::{authority::Right, mappers::TYPES, policies::password};
 use keyraft_crypto::keys::Algorithm;
 use serde_json::{Map, Value, json};
 
@@ -66,15 +62,7 @@ async fn reach(cx: &Context) -> Result<(bool, bool), Error> {
     if cx.authority.has(Right::AnyAdmin) || cx.authority.may_create_realms() {
         return Ok((true, manages));
     }
-    if cx.asker.realm.realm.realm == MASTER {
-        for realm in cx.core.list_realms().await? {
-            let Some(view) = cx.core.realm(&realm.realm).await? else { continue };
-            if cx.core.authority(&cx.asker, &view).await?.has(Right::AnyAdmin) {
-                return Ok((true, false));
-            }
-        }
-    }
-    Ok((false, false))
+    Ok((cx.core.permissions(&cx.asker).await?.allows_anywhere(Right::AnyAdmin), false))
 }
 
 fn system(now_ms: i64) -> Value {

@@ -29,10 +29,10 @@ pub(crate) async fn realm_names(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let search = cx.query.filled("search").map(str::to_lowercase);
     let mut shown = Vec::new();
-    for realm in cx.core.list_realms().await? {
-        let Some(view) = cx.core.realm(&realm.realm).await? else { continue };
+    let permissions = cx.core.permissions(&cx.asker).await?;
+    for realm in cx.core.list_realm_summaries().await? {
         let fits = search.as_ref().is_none_or(|search| realm.realm.to_lowercase().contains(search));
-        if fits && cx.core.authority(&cx.asker, &view).await?.has(Right::AnyAdmin) {
+        if fits && permissions.allows(&realm.id, Right::AnyAdmin) {
             let mut row = json!({"name": realm.realm});
             if let Some(title) = &realm.display_name {
                 row["displayName"] = json!(title);

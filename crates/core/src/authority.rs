@@ -12,6 +12,7 @@
 //! `manage-realm` needs no gift: its holder decides how people prove who they are, and so may be anybody in his realm
 //! (`docs/decisions/0020-manage-realm-is-full-control.md`).
 
+mod held;
 mod rights;
 
 use std::collections::{HashMap, HashSet};
@@ -19,6 +20,7 @@ use std::sync::Arc;
 
 use keyraft_model::{ClientUuid, RealmId, RoleId};
 
+pub use held::Permissions;
 pub use rights::{AdminRole, AdminRoles, Right};
 
 use crate::{Core, Error, RealmView, UserRecord, authz, view::ClientView};
@@ -70,7 +72,7 @@ pub struct Sources {
     /// What a role means, by its id; composites are not resolved here.
     powers: Arc<HashMap<RoleId, Power>>,
     /// What the caller has.
-    held: HashSet<Power>,
+    held: Permissions,
 }
 
 /// What authority is made of in a realm.
@@ -80,6 +82,7 @@ pub struct Management {
     clients: Vec<(RealmId, ClientUuid)>,
     /// What the roles mean.
     powers: Arc<HashMap<RoleId, Power>>,
+    recent: held::Recent,
 }
 
 /// One piece of authority.
@@ -154,7 +157,7 @@ impl Authority {
 
 impl Sources {
     fn has(&self, power: &Power) -> bool {
-        self.held.contains(power) || self.held.contains(&Power::Everything)
+        self.held.has(power)
     }
 }
 
@@ -187,26 +190,21 @@ impl Core {
         if !from_master && asker.realm.realm.id != target.realm.id {
             return Ok(Authority::default());
         }
-        let own = self.management(&asker.realm).await?;
-        let mut held: HashSet<Power> =
-            asker.roles().iter().filter_map(|id| own.powers.get(id)).cloned().collect();
-        let over = |realm: &RealmId, held: &HashSet<Power>| {
-            held.iter()
-                .filter_map(|p| match p {
-                    Power::Over(of, role) if of == realm => Some(*role),
-                    _ => None,
-                })
-                .collect::<AdminRoles>()
-        };
-        let roles = over(&target.realm.id, &held);
-        // `<realm>-realm` in master has no `realm-admin`; its holder has it when he has all the others.
-        if roles.is_complete() {
-            held.insert(Power::Over(target.realm.id.clone(), AdminRole::RealmAdmin));
-        }
-        let roles = over(&target.realm.id, &held);
-        let may_create_realms = held.contains(&Power::CreateRealm);
+        let held = self.permissions(asker).await?.in_realm(&target.realm.id);
+        let (roles, may_create_realms) = (held.roles(&target.realm.id), held.may_create_realms());
         let powers = Arc::clone(&self.management(target).await?.powers);
         Ok(Authority { roles, sources: Sources { powers, held }, may_create_realms })
+    }
+
+    /// The permissions of `asker` over all realms, without loading any of them.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn permissions(&self, asker: &Asker) -> Result<Permissions, Error> {
+        let own = self.management(&asker.realm).await?;
+        Ok(own
+            .recent
+            .get_or(asker, || asker.roles().iter().filter_map(|id| own.powers.get(id)).cloned().collect()))
     }
 
     /// Whether authority over a realm is made of a client's roles: nobody changes such a client.
@@ -234,7 +232,7 @@ impl Core {
         let find = async || {
             let clients = self.find_management_clients(realm).await?;
             let powers = Arc::new(powers(realm, &clients));
-            Ok::<_, Error>(Management { clients, powers })
+            Ok::<_, Error>(Management { clients, powers, recent: held::Recent::default() })
         };
         realm.management.get_or_try_init(find).await
     }
@@ -247,9 +245,9 @@ impl Core {
                 .into_iter()
                 .collect());
         }
-        let all = keyraft_store::realms::list(&self.store).await?;
-        let with_client = all.into_iter().filter(|realm| !realm.value.master_admin_client.is_empty());
-        Ok(with_client.map(|realm| (realm.value.id, realm.value.master_admin_client)).collect())
+        let all = self.list_realm_summaries().await?;
+        let with_client = all.into_iter().filter(|realm| !realm.master_admin_client.is_empty());
+        Ok(with_client.map(|realm| (realm.id, realm.master_admin_client)).collect())
     }
 }
 

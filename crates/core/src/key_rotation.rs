@@ -79,7 +79,7 @@ impl<'a> Due<'a> {
 pub(crate) async fn round(core: Core) -> Result<(), Error> {
     let now = core.cluster.view().await?.now();
     let mut done = Ok(());
-    for realm in core.list_realms().await? {
+    for realm in core.list_realms_mentioning(DAYS).await? {
         done = done.and(rotate(&core, &realm, now).await);
     }
     done

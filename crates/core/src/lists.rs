@@ -3,21 +3,62 @@
 use std::collections::HashSet;
 
 use keyraft_model::{Client, ClientUuid, Consent, GroupId, Realm, RealmId, RoleId, User, UserId};
-use keyraft_store::{clients, consents, credentials, groups, realms, roles, users};
+pub use keyraft_store::realm_lists::RealmSummary;
+use keyraft_store::{
+    RealmParts, clients, consents, credentials, groups, realm_lists, realm_parts, realms, roles, users,
+};
 
-use crate::{Core, Error, RealmView, users::UserQuery};
+use crate::{Core, Error, RealmView, group_index::Groups, users::UserQuery};
 
 fn values<T>(found: Vec<keyraft_store::Versioned<T>>) -> Vec<T> {
     found.into_iter().map(|found| found.value).collect()
 }
 
+/// A realm with no parts but its default role and its default groups with their ancestors.
+fn only_defaults(parts: RealmParts) -> RealmParts {
+    let RealmParts { realm, ver, roles, groups, .. } = parts;
+    let tree = Groups::new(groups);
+    let groups = realm.default_groups.iter().flat_map(|id| tree.with_ancestors(id)).cloned().collect();
+    let roles = roles.into_iter().filter(|role| role.id == realm.default_role).collect();
+    RealmParts { realm, ver, roles, groups, ..RealmParts::default() }
+}
+
 impl Core {
-    /// All realms, by name.
+    /// The realms whose stored settings may contain `text`, by name.
+    pub(crate) async fn list_realms_mentioning(&self, text: &str) -> Result<Vec<Realm>, Error> {
+        Ok(values(realms::list_mentioning(&self.store, text).await?))
+    }
+
+    /// The summaries of all realms, by name.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn list_realms(&self) -> Result<Vec<Realm>, Error> {
-        Ok(values(realms::list(&self.store).await?))
+    pub async fn list_realm_summaries(&self) -> Result<Vec<RealmSummary>, Error> {
+        Ok(realm_lists::summaries(&self.store).await?)
+    }
+
+    /// Views of realms that are consecutive by name, without those that were deleted since they were listed.
+    ///
+    /// A view is only sure to have the realm's settings, default role and default groups. None is cached.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn list_realm_settings(&self, listed: &[RealmSummary]) -> Result<Vec<RealmView>, Error> {
+        let (Some(first), Some(last)) = (listed.first(), listed.last()) else { return Ok(Vec::new()) };
+        let mut found = realm_lists::settings(&self.store, &first.realm, &last.realm).await?;
+        let mut views = Vec::with_capacity(listed.len());
+        for RealmSummary { id, .. } in listed {
+            let is_enough = |parts: &RealmParts| {
+                parts.realm.default_groups.is_empty()
+                    && parts.roles.iter().any(|role| role.id == parts.realm.default_role)
+            };
+            let parts = match found.remove(id).filter(is_enough) {
+                Some(parts) => Some(parts),
+                None => realm_parts::load(&self.store, id).await?.map(only_defaults),
+            };
+            views.extend(parts.map(RealmView::of));
+        }
+        Ok(views)
     }
 
     /// The names of all realms, in their order.
@@ -108,7 +149,10 @@ impl Core {
         ids: impl IntoIterator<Item = ClientUuid> + Send,
     ) -> Result<std::collections::HashMap<ClientUuid, String>, Error> {
         let mut names = std::collections::HashMap::new();
-        for id in ids.into_iter().collect::<std::collections::HashSet<_>>() {
+        let ids: HashSet<_> = ids.into_iter().collect();
+        let asked: Vec<_> = ids.iter().collect();
+        self.preload_clients(&realm.realm.id, &asked).await;
+        for id in ids {
             if let Some(client) = self.client_by_id(realm, &id).await? {
                 names.insert(id, client.client.client_id.clone());
             }

@@ -10,35 +10,41 @@ const FEW: usize = 24;
 /// All roles of one realm, its clients' roles included.
 #[derive(Debug, Default)]
 pub struct Roles {
-    by_id: HashMap<RoleId, Role, Hashing>,
-    by_name: HashMap<(Option<ClientUuid>, String), RoleId>,
+    /// Sorted by client and name.
+    sorted: Vec<Role>,
+    by_id: HashMap<RoleId, usize, Hashing>,
 }
 
 impl Roles {
     /// Indexes the roles of a realm.
-    pub fn new(roles: Vec<Role>) -> Self {
-        let by_name = roles.iter().map(|r| ((r.client.clone(), r.name.clone()), r.id.clone())).collect();
-        Self { by_id: roles.into_iter().map(|role| (role.id.clone(), role)).collect(), by_name }
+    pub fn new(mut sorted: Vec<Role>) -> Self {
+        sorted.sort_unstable_by(|a, b| (&a.client, &a.name).cmp(&(&b.client, &b.name)));
+        let by_id = sorted.iter().enumerate().map(|(index, role)| (role.id.clone(), index)).collect();
+        Self { sorted, by_id }
     }
 
     /// The role of that id.
     pub fn find(&self, id: &RoleId) -> Option<&Role> {
-        self.by_id.get(id)
+        self.sorted.get(*self.by_id.get(id)?)
     }
 
     /// The realm role (`client` is `None`) or client role of that name.
     pub fn find_by_name(&self, client: Option<&ClientUuid>, name: &str) -> Option<&Role> {
-        self.by_id.get(self.by_name.get(&(client.cloned(), name.to_owned()))?)
+        let found = self
+            .sorted
+            .binary_search_by(|role| (role.client.as_ref(), role.name.as_str()).cmp(&(client, name)));
+        self.sorted.get(found.ok()?)
     }
 
-    /// Every role, in no order.
+    /// Every role, by client and name.
     pub fn iter(&self) -> impl Iterator<Item = &Role> {
-        self.by_id.values()
+        self.sorted.iter()
     }
 
-    /// The roles of one client, or the realm's own (`None`), in no order.
+    /// The roles of one client, or the realm's own (`None`), by name.
     pub fn of(&self, client: Option<&ClientUuid>) -> impl Iterator<Item = &Role> {
-        self.by_id.values().filter(move |role| role.client.as_ref() == client)
+        let first = self.sorted.partition_point(|role| role.client.as_ref() < client);
+        self.sorted[first..].iter().take_while(move |role| role.client.as_ref() == client)
     }
 
     /// The given roles with all that they include, each once, the given ones first in their order.

@@ -3,6 +3,7 @@
 use keyraft_core::{
     RealmView,
     authority::{Authority, Right},
+    lists::RealmSummary,
     realms::MASKED,
 };
 use keyraft_model::{Realm, Secrets as _};
@@ -37,7 +38,7 @@ pub(crate) fn realm(view: &RealmView) -> Value {
 const APART: [&str; 3] = ["identityProviders", "identityProviderMappers", Realm::FEDERATED_USERS];
 
 /// What `briefRepresentation` shows of a realm.
-pub(crate) fn realm_brief(realm: &Realm) -> Value {
+pub(crate) fn realm_brief(realm: &RealmSummary) -> Value {
     let mut shown = Members::new();
     put(&mut shown, "id", realm.id.as_str());
     put(&mut shown, "realm", realm.realm.as_str());

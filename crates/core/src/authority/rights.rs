@@ -109,6 +109,11 @@ impl AdminRoles {
         self.0 & role.bit() != 0
     }
 
+    /// Adds a role to the set.
+    pub(super) fn insert(&mut self, role: AdminRole) {
+        self.0 |= role.bit();
+    }
+
     /// Whether one of those roles is in the set.
     pub fn has_any(self, roles: &[AdminRole]) -> bool {
         roles.iter().any(|role| self.has(*role))

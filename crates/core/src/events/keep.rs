@@ -259,7 +259,8 @@ fn admin_expiration(realm: &Realm) -> Option<i64> {
 pub(crate) async fn prune(core: Core) -> Result<(), Error> {
     let now = core.cluster.view().await?.now();
     let mut outcome = Ok(());
-    for realm in core.list_realms().await? {
+    // Both `eventsExpiration` and `adminEventsExpiration`.
+    for realm in core.list_realms_mentioning("ventsExpiration").await? {
         // One that fails each round must not keep the events of those behind it for ever.
         if let Err(error) = prune_realm(&core, &realm, now).await {
             tracing::debug!(realm = %realm.id, %error, "old events were not deleted");

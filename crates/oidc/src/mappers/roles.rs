@@ -1,5 +1,7 @@
 //! The roles that a token carries, after mappers renamed and added some.
 
+use std::collections::BTreeMap;
+
 use keyraft_model::{ClientUuid, Role};
 use keyraft_wire::oidc::claim_order;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
@@ -23,12 +25,18 @@ impl<'a> Access<'a> {
         client_id: impl Fn(&ClientUuid) -> Option<&'c str>,
     ) -> Self {
         let mut access = Self::default();
+        // An administrator in `master` has roles of one client per realm: too many to search the list for each role.
+        let mut places = BTreeMap::new();
         for role in granted {
             match &role.client {
                 None => access.add(None, role.name.as_str().into()),
                 Some(owner) => {
                     if let Some(owner) = client_id(owner) {
-                        access.add(Some(owner), role.name.as_str().into());
+                        let place = *places.entry(owner).or_insert(access.clients.len());
+                        if place == access.clients.len() {
+                            access.clients.push((owner.to_owned(), Vec::new()));
+                        }
+                        add_once(&mut access.clients[place].1, role.name.as_str().into());
                     }
                 }
             }
@@ -40,7 +48,7 @@ impl<'a> Access<'a> {
         access
     }
 
-    /// The clients that own some of the roles: whose names [`Access::resolve`] will ask for.
+    /// The clients that own some of the roles, sorted: those whose names [`Access::resolve`] will ask for.
     pub fn owners(granted: impl Iterator<Item = &'a Role>) -> Vec<&'a ClientUuid> {
         let mut owners: Vec<_> = granted.filter_map(|role| role.client.as_ref()).collect();
         owners.sort_unstable();
@@ -74,10 +82,7 @@ impl<'a> Access<'a> {
     }
 
     fn add(&mut self, owner: Option<&str>, role: Text<'a>) {
-        let roles = self.roles_mut(owner);
-        if !roles.contains(&role) {
-            roles.push(role);
-        }
+        add_once(self.roles_mut(owner), role);
     }
 
     fn change(&mut self, mapper: &Mapper) {
@@ -101,6 +106,12 @@ impl<'a> Access<'a> {
         claim_order::sort(&mut self.realm, |role| role);
         claim_order::sort(&mut self.clients, |(client, _)| client);
         self.clients.iter_mut().for_each(|(_, roles)| claim_order::sort(roles, |role| role));
+    }
+}
+
+fn add_once<'a>(roles: &mut Vec<Text<'a>>, role: Text<'a>) {
+    if !roles.contains(&role) {
+        roles.push(role);
     }
 }
 

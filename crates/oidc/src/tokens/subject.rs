@@ -67,13 +67,16 @@ impl<'a> Subject<'a> {
         let mut names: Vec<(&ClientUuid, Arc<ClientView>)> = Vec::new();
         let of_organizations = organizations::roles(realm, user, &plan.mappers);
         let elsewhere = of_organizations.iter().flat_map(|(_, roles)| roles);
-        for owner in Access::owners(granted.iter().chain(elsewhere).copied()) {
+        let owners = Access::owners(granted.iter().chain(elsewhere).copied());
+        sources.core.preload_clients(&realm.realm.id, &owners).await;
+        for owner in owners {
             if let Some(view) = sources.core.client_by_id(realm, owner).await? {
                 names.push((owner, view));
             }
         }
         let client_id = |owner: &ClientUuid| {
-            names.iter().find(|(id, _)| *id == owner).map(|(_, view)| view.client.client_id.as_str())
+            let at = names.binary_search_by(|(id, _)| (*id).cmp(owner)).ok()?;
+            Some(names[at].1.client.client_id.as_str())
         };
         let access = Access::resolve(&granted, &plan.mappers, client_id);
         let organization_access = of_organizations.iter();
