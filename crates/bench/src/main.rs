@@ -16,6 +16,7 @@ mod measure;
 mod peer;
 mod people;
 mod process;
+mod realms;
 mod scenario;
 mod server;
 mod setup;
@@ -54,6 +55,8 @@ enum Verb {
     Cluster(cluster::Options),
     /// Measure the import of a large realm, then user searches in it.
     Import(import::Options),
+    /// Measure start, memory and the list of realms with many realms.
+    Realms(realms::Options),
     /// Run one node of the cluster benchmark.
     #[command(hide = true)]
     Node(cluster::log::Place),
@@ -111,7 +114,9 @@ fn main() -> Result<()> {
     // The load generator shares the machine with what it measures; a node is what is measured.
     let mut runtime = match cli.verb {
         Some(Verb::Node(_)) => tokio::runtime::Builder::new_multi_thread(),
-        Some(Verb::Cluster(_) | Verb::Import(_)) | None => tokio::runtime::Builder::new_current_thread(),
+        Some(Verb::Cluster(_) | Verb::Import(_) | Verb::Realms(_)) | None => {
+            tokio::runtime::Builder::new_current_thread()
+        }
     };
     let runtime = runtime.enable_all().build()?;
     match cli.verb {
@@ -121,6 +126,7 @@ fn main() -> Result<()> {
             runtime.block_on(cluster::log::serve(place, log.handle().clone()))
         }
         Some(Verb::Import(options)) => runtime.block_on(import::run(&options)),
+        Some(Verb::Realms(options)) => runtime.block_on(realms::run(&options)),
         Some(Verb::Cluster(options)) => runtime.block_on(cluster::run(options)),
         None => runtime.block_on(run(cli.options)),
     }

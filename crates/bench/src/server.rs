@@ -9,7 +9,11 @@ use std::{
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::{http::Http, peer::Peer, process, setup};
+use crate::{
+    http::{Ask, Http},
+    peer::Peer,
+    process, setup,
+};
 
 /// A start that takes longer has failed.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -28,6 +32,15 @@ pub(crate) struct StartUp {
     pub(crate) first: Duration,
     /// On what is there.
     pub(crate) again: Duration,
+}
+
+/// The times from the start of the process.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Restart {
+    /// Until the server answers HTTP requests.
+    pub(crate) listening: Duration,
+    /// Until the administrator has an access token.
+    pub(crate) first_token: Duration,
 }
 
 impl Server {
@@ -59,6 +72,31 @@ impl Server {
         let mut server = Self { process: launch(binary, &folder, port, admin, variables)?, folder, port };
         server.first_token(admin).await?;
         Ok(server)
+    }
+
+    /// Stops the server if it is running, and keeps its folder.
+    pub(crate) fn stop(&mut self) {
+        if matches!(self.process.try_wait(), Ok(None)) {
+            process::end(&mut self.process);
+        }
+    }
+
+    /// Stops the server and starts it again.
+    pub(crate) async fn restart(
+        &mut self,
+        binary: &Path,
+        variables: &[(&str, &str)],
+        admin: (&str, &str),
+    ) -> Result<Restart> {
+        self.stop();
+        let (began, url) = (Instant::now(), url::Url::parse(&format!("{}/robots.txt", self.peer().url))?);
+        self.process = launch(binary, &self.folder, self.port, admin, variables)?;
+        while Http::default().get(&url, Ask::plain()).await.is_err() && began.elapsed() < PATIENCE {
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
+        let listening = began.elapsed();
+        self.first_token(admin).await?;
+        Ok(Restart { listening, first_token: began.elapsed() })
     }
 
     /// As something to measure.

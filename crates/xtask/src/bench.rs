@@ -23,8 +23,8 @@ const OTHER_LOG: &str = "crates/bench/peers/hiqlite/Cargo.toml";
 
 /// Builds the server and runs `crates/bench` against it with `options`.
 ///
-/// A first word `cluster` measures three nodes, and `import` a large realm. Except with `import`, `--write-docs`
-/// replaces the matching table in [`PAGE`].
+/// A first word `cluster` measures three nodes, `import` a large realm, and `realms` many realms. Except with those two,
+/// `--write-docs` replaces the matching table in [`PAGE`].
 pub(crate) fn run(options: &[String]) -> Result<()> {
     let server = dist::profile_guided()?;
     dist::reject_test_switches(&std::fs::read(&server)?)?;
@@ -41,7 +41,7 @@ pub(crate) fn run(options: &[String]) -> Result<()> {
             bench.arg("--server").arg(server).args(["--database", &database.url()]);
             measured(&mut bench, options, CLUSTER_BEGIN)
         }
-        [verb, options @ ..] if verb == "import" => {
+        [verb, options @ ..] if verb == "import" || verb == "realms" => {
             bench.arg(verb).arg("--server").arg(server).args(options);
             let database = needs::postgres().map(|binaries| Postgres::start(&binaries));
             let database = database.ok().transpose()?;
