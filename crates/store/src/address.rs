@@ -32,8 +32,8 @@ pub(crate) struct Address {
     /// An entry and its clones read their TLS files only once. `entry.clone().ssl_mode(entry.get_ssl_mode())` reads
     /// renewed PEM files; [`Address::parse`] reads DER files too.
     pub(crate) hosts: Vec<PgConnectOptions>,
-    /// The schema's name, unquoted; `None` for the server's `search_path`, or if `options` lists several schemas.
-    pub(crate) schema: Option<String>,
+    /// The unquoted names for `search_path`; empty for the server's default.
+    pub(crate) schemas: Vec<String>,
     /// Whether prepared statements are forbidden (JDBC `prepareThreshold=0`, `statement-cache-capacity=0`,
     /// `pgbouncer=true`).
     pub(crate) unprepared: bool,
@@ -51,7 +51,7 @@ impl Address {
             .map_err(|reason| Error::Refused(format!("the database URL {reason}")))?;
         let parameters = &url.parameters;
         let tls = Tls::load(&url, settings.root_certificates.as_deref()).map_err(Error::Refused)?;
-        let (schema, options) = search_path::split(&parameters.options, parameters.search_path.as_deref());
+        let (schemas, options) = search_path::split(&parameters.options, parameters.search_path.as_deref());
         let passwords =
             std::iter::once(url.password.as_deref()).chain(parameters.fallback_password.as_deref().map(Some));
         let mut hosts = Vec::new();
@@ -61,7 +61,7 @@ impl Address {
                     .push(tls.apply(connect_options(&url, host, password, &options)?, url.ssl_mode_of(host)));
             }
         }
-        Ok(Self { hosts, schema, unprepared: parameters.unprepared, shuffle: parameters.shuffle })
+        Ok(Self { hosts, schemas, unprepared: parameters.unprepared, shuffle: parameters.shuffle })
     }
 }
 

@@ -89,8 +89,10 @@ pub(crate) async fn inspect(address: &Address, host: usize) -> Result<Inspection
     let round_trip = began.elapsed();
     let wanted = if flavor == Flavor::Cockroach { COCKROACH_SETTINGS } else { POSTGRES_SETTINGS };
     let mut settings = accepted(&mut connection, wanted).await?;
-    settings
-        .extend(address.schema.iter().map(|name| format!("search_path = \"{}\"", name.replace('"', "\"\""))));
+    if !address.schemas.is_empty() {
+        let quoted = address.schemas.iter().map(|name| format!("\"{}\"", name.replace('"', "\"\"")));
+        settings.push(format!("search_path = {}", quoted.collect::<Vec<_>>().join(", ")));
+    }
     // The inspection is complete even if the goodbye is lost.
     let _ = connection.close().await;
     Ok(Inspection {

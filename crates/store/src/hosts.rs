@@ -76,7 +76,7 @@ impl Hosts {
             settings: settings.clone(),
             count,
             first: if address.shuffle { rand::random_range(0..count) } else { 0 },
-            has_schema: address.schema.is_some(),
+            has_schema: !address.schemas.is_empty(),
             pool,
             state: watch::Sender::default(),
             liveness: Liveness::default(),

@@ -16,9 +16,9 @@ pub(super) fn of_setting(text: &str) -> String {
     }
 }
 
-/// Takes the schema out of `options`, where `preferred` overrides their `search_path`, and returns it with the other
-/// options. A `search_path` that is not exactly one schema stays in them.
-pub(super) fn split(options: &str, preferred: Option<&str>) -> (Option<String>, String) {
+/// Takes the schemas out of `options`, where `preferred` overrides their `search_path`, and returns them with the other
+/// options. A malformed `search_path` stays in those, for the server to reject.
+pub(super) fn split(options: &str, preferred: Option<&str>) -> (Vec<String>, String) {
     let (mut path, mut kept) = (None, Vec::new());
     let mut words = words(options).into_iter();
     while let Some(word) = words.next() {
@@ -32,11 +32,11 @@ pub(super) fn split(options: &str, preferred: Option<&str>) -> (Option<String>, 
         }
     }
     let path = preferred.map(str::to_owned).or(path);
-    if let Some([schema]) = path.as_deref().and_then(schemas).as_deref() {
-        return (Some(schema.clone()), kept.join(" "));
+    if let Some(schemas) = path.as_deref().and_then(schemas) {
+        return (schemas, kept.join(" "));
     }
     kept.extend(path.map(|path| option("search_path", &path)));
-    (None, kept.join(" "))
+    (Vec::new(), kept.join(" "))
 }
 
 /// Splits `options` at white space; a backslash escapes the next character.

@@ -127,25 +127,21 @@ fn a_separate_password_is_literal_and_its_decoded_reading_is_tried_too() {
 }
 
 #[test]
-fn a_single_schema_is_taken_out_of_the_options() {
+fn schemas_are_taken_out_of_the_options() {
     for (query, schema, options) in [
-        ("", None, None),
-        ("currentSchema=SSO", Some("sso"), None),
-        ("currentSchema=%22My+%22%22SSO%22", Some("My \"SSO"), None),
-        ("options=-c%20search_path=a%20--cluster=x", Some("a"), Some("--cluster=x")),
-        (
-            "options=--search-path=a+-c+work_mem=1MB&options[search_path]=b",
-            Some("b"),
-            Some("-c work_mem=1MB"),
-        ),
-        ("currentSchema=a&options=-csearch_path=b", Some("a"), None),
-        ("currentSchema=a,+public", None, Some("-csearch_path=a,\\ public")),
-        ("options=-c+x.y=a%5C+b", None, Some("-c x.y=a\\ b")),
+        ("", "", None),
+        ("currentSchema=SSO", "sso", None),
+        ("currentSchema=%22My+%22%22SSO%22", "My \"SSO", None),
+        ("options=-c%20search_path=a%20--cluster=x", "a", Some("--cluster=x")),
+        ("options=--search-path=a+-c+work_mem=1MB&options[search_path]=b", "b", Some("-c work_mem=1MB")),
+        ("currentSchema=a&options=-csearch_path=b", "a", None),
+        ("currentSchema=a,+public", "a|public", None),
+        ("options=-c+x.y=a%5C+b", "", Some("-c x.y=a\\ b")),
     ] {
         let url = format!("jdbc:postgresql://db/k?{query}");
         for address in [address(&url), address(&parsed(&url).expose())] {
             assert_eq!(
-                (address.schema.as_deref(), address.hosts[0].get_options()),
+                (address.schemas.join("|").as_str(), address.hosts[0].get_options()),
                 (schema, options),
                 "{query}"
             );
@@ -156,17 +152,17 @@ fn a_single_schema_is_taken_out_of_the_options() {
 #[test]
 fn the_schema_setting_finds_a_schema_in_any_case() {
     for (setting, schema, options) in [
-        ("my-sso", Some("my-sso"), None),
-        ("My SSO", Some("My SSO"), None),
-        ("\"SSO\"", Some("SSO"), None),
-        ("SSO", None, Some("-csearch_path=sso,\"SSO\"")),
-        ("a -cwork_mem=1", Some("a -cwork_mem=1"), None),
+        ("my-sso", "my-sso", None),
+        ("My SSO", "My SSO", None),
+        ("\"SSO\"", "SSO", None),
+        ("SSO", "sso|SSO", None),
+        ("a -cwork_mem=1", "a -cwork_mem=1", None),
     ] {
         let mut url = parsed("jdbc:postgresql://db/k?currentSchema=other");
         url.set_schema(setting);
         let address = address(&url.expose());
         assert_eq!(
-            (address.schema.as_deref(), address.hosts[0].get_options()),
+            (address.schemas.join("|").as_str(), address.hosts[0].get_options()),
             (schema, options),
             "{setting}"
         );
