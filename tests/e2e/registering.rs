@@ -7,6 +7,7 @@ use keyraft_harness::{Keyraft, Realm};
 use serde_json::{Value, json};
 
 use crate::{
+    authority::give_admin_roles,
     keyraft,
     shop::{REDIRECT, Reply, Shop, reply},
 };
@@ -260,6 +261,26 @@ async fn an_update_keeps_repeated_metadata_and_deletes_omitted_metadata() -> Res
     for (name, value) in most.as_object().into_iter().flatten().filter(|(name, _)| !name.contains('#')) {
         assert_eq!(&repeated.body[name], value, "{name}");
         assert_eq!(reduced.body[name], plain.body[name], "{name}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn secret_of_a_more_privileged_client_is_hidden_from_view_clients() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("registering", json!({})).await?;
+    let (plain, robot) = (Shop::open(&realm, "plain").await?, Shop::open(&realm, "robot").await?);
+    let account = keyraft.read(&realm.path(&format!("/clients/{}/service-account-user", robot.uuid))).await?;
+    give_admin_roles(&realm, account["id"].as_str().unwrap_or_default(), &["realm-admin"]).await?;
+    let viewer = realm.person("viewer").await?;
+    give_admin_roles(&realm, &viewer.id, &["view-clients"]).await?;
+    let tokens = plain.sign_in(&viewer).await?;
+
+    for (client, is_shown) in [("plain", true), ("robot", false)] {
+        let path = format!("openid-connect/{client}");
+        let shown = ask(&realm, (Method::GET, &path), tokens.text("access_token")?, &json!({})).await?;
+
+        assert_eq!((shown.status, shown.text("client_secret").is_ok()), (200, is_shown), "{shown:?}");
     }
     Ok(())
 }

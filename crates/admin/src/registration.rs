@@ -257,8 +257,8 @@ impl Desk {
         let (client, token) = self.with_new_token(&made, introduced).await?;
         let address = format!("{}/{}", self.address, encoded(&made.client_id));
         let issued_at = Some(oidc.core.sessions.view().await?.now().secs());
-        let shown =
-            self.shown(&client, Moment { issued_at, token: Some(&token), openid: given.openid }).await?;
+        let moment = Moment { issued_at, token: Some(&token), openid: given.openid };
+        let shown = self.shown(&caller, &client, moment).await?;
         Ok(Reply::CreatedJson(address, shown))
     }
 
@@ -272,7 +272,7 @@ impl Desk {
             _ => None,
         };
         self.told("CLIENT_INFO", &client.client);
-        Ok(Reply::Json(self.shown(&client, Moment { issued_at: None, token, openid: false }).await?))
+        Ok(Reply::Json(self.shown(&caller, &client, Moment { issued_at: None, token, openid: false }).await?))
     }
 
     async fn update(&self, caller: Caller, id: &str, mut given: Given) -> Result<Reply, Error> {
@@ -283,8 +283,11 @@ impl Desk {
         {
             return Err(refused("Client Identifier modified"));
         }
-        // A client may not choose its secret (RFC 7592 section 2.2). This caller may read it, so timing reveals nothing.
-        if given.secret.is_some() && given.secret != client.client.secret {
+        // A client may not choose its secret (RFC 7592 section 2.2). A caller who may not read it is denied below.
+        if given.secret.is_some()
+            && self.may_read_secret(&caller, &client.client).await?
+            && given.secret != client.client.secret
+        {
             return Err(refused("client_secret is not the client's current secret"));
         }
         let (oidc, realm) = (&self.oidc, &self.asked.realm);
@@ -303,9 +306,9 @@ impl Desk {
             oidc.core.update_client(realm, &client, &given.client, &by).await.map_err(invalid)?;
         }
         self.told("CLIENT_UPDATE", &client.client);
-        let (client, token) = match caller {
+        let (client, token) = match &caller {
             Caller::Own { presented, .. } if effects.keep_registration_token => {
-                (self.again(&client.client).await?, Some(presented))
+                (self.again(&client.client).await?, Some(presented.clone()))
             }
             Caller::Own { .. } => {
                 let (client, token) = self.with_new_token(&client.client, introduced).await?;
@@ -314,7 +317,7 @@ impl Desk {
             _ => (self.again(&client.client).await?, None),
         };
         let moment = Moment { issued_at: None, token: token.as_deref(), openid: given.openid };
-        Ok(Reply::Json(self.shown(&client, moment).await?))
+        Ok(Reply::Json(self.shown(&caller, &client, moment).await?))
     }
 
     /// Gives the client the scopes that its new description names, and takes the others away (RFC 7592 section 2.2).
@@ -371,11 +374,22 @@ impl Desk {
         found.ok_or_else(|| CoreError::NotFound("client").into())
     }
 
-    async fn shown(&self, client: &ClientView, moment: Moment<'_>) -> Result<Value, Error> {
+    /// Prevents privilege escalation: the secret grants the permissions of the client's service account.
+    async fn may_read_secret(&self, caller: &Caller, client: &Client) -> Result<bool, Error> {
+        let Caller::Person(authority, _) = caller else { return Ok(true) };
+        Ok(self.oidc.core.covers_client(&self.asked.realm, client, authority).await?)
+    }
+
+    async fn shown(&self, caller: &Caller, client: &ClientView, moment: Moment<'_>) -> Result<Value, Error> {
         let realm = &self.asked.realm;
         if self.words == Words::OpenIdConnect {
             let address = format!("{}/{}", self.address, encoded(&client.client.client_id));
-            return Ok(described::client(realm, &client.client, &address, moment).into());
+            let mut shown = described::client(realm, &client.client, &address, moment);
+            // The creator of a client always gets its secret.
+            if moment.issued_at.is_none() && !self.may_read_secret(caller, &client.client).await? {
+                shown.retain(|name, _| !name.starts_with("client_secret"));
+            }
+            return Ok(shown.into());
         }
         let by = Authority::default();
         let covers = self.oidc.core.covers_client(realm, &client.client, &by).await?;
