@@ -107,6 +107,9 @@ async fn parameters_outside_a_request_object_count_unless_the_client_must_sign()
 
         assert_eq!(parameter(&back, "error")?, "login_required");
         assert_eq!(parameter(&back, "state").ok().as_deref(), state, "{name}");
+        let url = shop.authorize(&[("request", &object), ("max_age", "0")])?;
+        let is_refused = Agent::new(&keyraft).open(&url).await?.status == 400;
+        assert_eq!(is_refused, state.is_none(), "{name}");
     }
     Ok(())
 }

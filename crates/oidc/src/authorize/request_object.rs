@@ -22,6 +22,10 @@ const BY_ADDRESS: &str = "request_uri only";
 /// three outside the object and lets the object omit them, and the others carry it.
 const OUTER: [&str; 5] = ["client_id", "response_type", "scope", "request", "request_uri"];
 
+/// The parameters that protect a login. Ignoring one of them outside the object would silently weaken it.
+const PROTECTIVE: [&str; 7] =
+    ["acr_values", "claims", "code_challenge", "code_challenge_method", "dpop_jkt", "max_age", "prompt"];
+
 /// How far the client's clock may be off.
 const SKEW_SECS: i64 = 15;
 
@@ -58,6 +62,9 @@ pub enum RequestObjectError {
     /// It speaks for another client.
     #[error("The client_id parameter doesn't match the one from OIDC 'request' or 'request_uri'")]
     OtherClient,
+    /// A client that must sign has sent a protective parameter only outside the object.
+    #[error("The parameter '{0}' must be inside the request object")]
+    Unsigned(&'static str),
     /// It points to yet another.
     #[error("A request object must not name another one")]
     Nested,
@@ -254,6 +261,10 @@ fn merge(
     }
     if claims.contains_key("request_uri") {
         return Err(RequestObjectError::Nested);
+    }
+    let is_outside = |name: &&str| params.get(name).is_some() && !claims.contains_key(*name);
+    if let Some(name) = PROTECTIVE.into_iter().find(is_outside).filter(|_| must_sign(client)) {
+        return Err(RequestObjectError::Unsigned(name));
     }
     let kind = claims.get("response_type").zip(params.get("response_type"));
     // Prevents parameter injection: the signature does not cover what is added to the URL.
