@@ -1,6 +1,8 @@
 //! Describes the files that an entity occupies in the disk cache. Neighbouring releases read each other's files.
 
-use keyraft_model::{RealmId, UserId};
+use std::borrow::Cow;
+
+use keyraft_model::{Realm, RealmId, UserId};
 use keyraft_store::{RealmParts, Versioned, changes::Kind, clients::records::ClientRecord};
 use serde::Serialize;
 
@@ -35,8 +37,13 @@ impl Entry {
     /// The entry of a realm whose read began at the change number `as_of`.
     pub(crate) fn realm(ledger: &dyn Ledger, as_of: u64, parts: &RealmParts) -> Self {
         let (id, name) = (&parts.realm.id, parts.realm.realm.as_str());
+        // Federated users have password hashes and OTP secrets, which stay off the disk. Only an export reads them.
+        let mut stored = Cow::Borrowed(parts);
+        if parts.realm.rest.contains_key(Realm::FEDERATED_USERS) {
+            stored.to_mut().realm.rest.shift_remove(Realm::FEDERATED_USERS);
+        }
         Self::new(Kind::Realm, id, id.as_str(), Copy::new(ledger, as_of, parts.ver, ()))
-            .with(&Key::Realm(name), parts)
+            .with(&Key::Realm(name), stored)
             .with(&Key::RealmId(id.as_str()), name)
     }
 
@@ -83,5 +90,26 @@ impl Entry {
     /// Whether no change has overtaken the read.
     pub(super) fn is_current(&self, ledger: &dyn Ledger) -> bool {
         Stamp::new(self.version.ver, self.version.as_of).is_current(ledger, self.kind, &self.realm, &self.id)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::cache::ledger::tests::Paper;
+
+    #[test]
+    fn credentials_of_federated_users_stay_out_of_a_realm_entry() {
+        let mut parts = RealmParts::default();
+        parts.realm.realm = "the-name".into();
+        let users = json!([{ "credentials": [{ "secretData": "the-hash" }] }]);
+        parts.realm.rest.insert(Realm::FEDERATED_USERS.into(), users);
+
+        let entry = Entry::realm(&Paper::default(), 0, &parts);
+
+        let content = String::from_utf8_lossy(&entry.files[0].1);
+        assert!(content.contains("the-name") && !content.contains("the-hash"), "{content}");
     }
 }
