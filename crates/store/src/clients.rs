@@ -25,7 +25,7 @@ statements! {
               VALUES ($1, $2, $3, $4, $5, $6)";
     UPDATE = "UPDATE client SET client_id = $4, client_id_key = $5, doc = $6, ver = ver + 1 \
                WHERE realm_id = $1 AND id = $2 AND ver = $3 RETURNING ver";
-    DELETE = "DELETE FROM client WHERE realm_id = $1 AND id = $2";
+    DELETE = "DELETE FROM client WHERE realm_id = $1 AND id = $2 RETURNING ver";
     DELETE_SCOPE_MAPPINGS = "DELETE FROM client_role WHERE realm_id = $1 AND client_id = $2";
     LIST_ROLES = "SELECT id FROM role WHERE realm_id = $1 AND client_id = $2 ORDER BY id";
     ALL_SCOPE_MAPPINGS = "SELECT client_id, role_id FROM client_role WHERE realm_id = $1 ORDER BY client_id, role_id";
@@ -174,9 +174,10 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, E
     for sql in [DELETE_SCOPE_MAPPINGS, DELETE_USES] {
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
     }
-    let is_gone = tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;
-    tx.changed(Kind::Client, realm.as_str(), id.as_str(), Some(Tx::first_ver()));
-    Ok(is_gone)
+    let deleted = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await?;
+    let ver = deleted.map(|row| row.int(DELETE, 0)).transpose()?;
+    tx.changed(Kind::Client, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(ver.unwrap_or_default())));
+    Ok(ver.is_some())
 }
 
 /// The ids of a client's roles.

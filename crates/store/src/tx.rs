@@ -388,6 +388,12 @@ impl Tx {
     pub(crate) fn first_ver() -> i64 {
         clock::now_ms()
     }
+
+    /// The version that announces the deletion of a row at `ver`. It must be higher for caches to drop the row, even if
+    /// the node that inserted it had a clock ahead of this one's.
+    pub(crate) fn deleted_ver(ver: i64) -> i64 {
+        Self::first_ver().max(ver.saturating_add(1))
+    }
 }
 
 impl Source for Tx {

@@ -41,7 +41,7 @@ statements! {
               email_verified = $13, doc = $14, ver = ver + 1 \
                WHERE realm_id = $1 AND id = $2 AND ver = $15 RETURNING ver";
     DELETE = "DELETE FROM usr WHERE realm_id = $1 AND id = $2 \
-              RETURNING username, email_key, first_key, last_key, service_client_id";
+              RETURNING username, email_key, first_key, last_key, service_client_id, ver";
     FIND_NAMES = "SELECT username, email_key, first_key, last_key, service_client_id FROM usr \
                   WHERE realm_id = $1 AND id = $2 AND ver = $3";
     INSERT_ATTRIBUTE = "INSERT INTO usr_attr (realm_id, usr_id, name, pos, value_key, value_lc) \
@@ -243,7 +243,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
         count_up(tx, realm, id, -1).await?;
     }
     crate::sessions::sign_ins::delete(tx, realm, id).await?;
-    tx.changed(Kind::User, realm.as_str(), id.as_str(), Some(Tx::first_ver()));
+    tx.changed(Kind::User, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(row.int(DELETE, 5)?)));
     Ok(true)
 }
 

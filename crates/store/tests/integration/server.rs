@@ -139,3 +139,32 @@ async fn docs(fresh: &Fresh, table: &str) -> Vec<String> {
         rows.iter().map(|row| row.get(0)).collect()
     }
 }
+
+#[tokio::test]
+async fn deletion_is_announced_above_a_version_from_a_clock_that_is_ahead() {
+    use sqlx::Connection as _;
+    const AHEAD: i64 = i64::MAX / 2;
+    let fresh = support::sqlite().await;
+    let realm = Realm { id: "r".into(), realm: "r".into(), ..Realm::default() };
+    let user = User { id: "u".into(), username: "u".into(), ..User::default() };
+    let client = Client { id: "c".into(), client_id: "c".into(), ..Client::default() };
+    let inserted = fresh.db.write(async |tx| {
+        realms::insert(&tx, &realm).await?;
+        users::insert(&tx, &realm.id, &user, true).await?;
+        clients::insert(&tx, &realm.id, &client).await
+    });
+    inserted.await.expect("inserts");
+    let mut connection = sqlx::SqliteConnection::connect(&fresh.url).await.expect("connects");
+    let update =
+        sqlx::AssertSqlSafe(format!("UPDATE usr SET ver = {AHEAD}; UPDATE client SET ver = {AHEAD}"));
+    sqlx::raw_sql(update).execute(&mut connection).await.expect("updates");
+
+    let deleted = fresh.db.write(async |tx| {
+        users::delete(&tx, &realm.id, &user.id).await?;
+        clients::delete(&tx, &realm.id, &client.id).await
+    });
+    assert!(deleted.await.expect("deletes"));
+
+    let count = sqlx::query_scalar("SELECT count(*) FROM change WHERE ver > $1").bind(AHEAD);
+    assert_eq!(count.fetch_one(&mut connection).await.ok(), Some(2_i64));
+}
