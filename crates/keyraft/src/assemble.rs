@@ -158,7 +158,15 @@ async fn open_store_or_kept(config: &Config) -> anyhow::Result<Opened> {
 /// Brings the schema up to date once a database answers that was away at the start.
 async fn catch_up(core: Core, pulse: Pulse) {
     while !core.store.is_closed() {
-        match seal::catch_up(&core.store, "start").await {
+        // A migration may take longer than a task may be silent before the liveness probe fails.
+        let mut migration = std::pin::pin!(seal::catch_up(&core.store, "start"));
+        let result = loop {
+            match tokio::time::timeout(CATCH_UP_EVERY, &mut migration).await {
+                Ok(result) => break result,
+                Err(_) => pulse.tick(),
+            }
+        };
+        match result {
             Ok(()) => return,
             Err(error) => tracing::debug!(%error, "the database is still away"),
         }

@@ -18,12 +18,18 @@ use sqlx::{
     postgres::{PgConnectOptions, PgPoolOptions},
 };
 
-use crate::{Flavor, address::Address, error::code_of};
+use crate::{
+    Flavor,
+    address::Address,
+    error::{code_of, is_transient},
+};
 
 /// A setting that is sent at connection start. Poolers reject or drop it, so only a direct connection reads it back.
 const MARKER: (&str, &str) = ("keyraft.direct", "on");
-const INSPECT: &str = "SELECT version(), pg_is_in_recovery(), current_setting('transaction_read_only') = 'off', \
-                       COALESCE(current_setting('keyraft.direct', true), '') = 'on'";
+const INSPECT: &str =
+    "SELECT version(), pg_is_in_recovery(), current_setting('transaction_read_only') = 'off'";
+const READ_MARKER: &str = "COALESCE(current_setting('keyraft.direct', true), '') = 'on'";
+const STANDBY: &str = "the database server is a standby";
 
 /// Settings for PostgreSQL. The last ones are dropped until the server accepts the rest.
 const POSTGRES_SETTINGS: &[&str] = &[
@@ -54,7 +60,9 @@ impl Profile {
     /// The options for the connections of the pool.
     pub(crate) fn options(&self, address: &Address) -> PgConnectOptions {
         let options = address.hosts[self.host].clone();
-        if self.is_pooled { options.statement_cache_capacity(0) } else { options.options([MARKER]) }
+        let options =
+            if self.is_pooled || address.unprepared { options.statement_cache_capacity(0) } else { options };
+        if self.is_pooled { options } else { options.options([MARKER]) }
     }
 }
 
@@ -69,6 +77,8 @@ pub(crate) struct Inspection {
 /// The response to [`INSPECT`].
 struct Status {
     flavor: Flavor,
+    /// A standby is never used: it may lag, and would then admit a user who has been disabled.
+    is_standby: bool,
     is_writable: bool,
     is_direct: bool,
 }
@@ -79,13 +89,20 @@ struct Status {
 /// The host cannot be reached, refuses the connection, or is a standby.
 pub(crate) async fn inspect(address: &Address, host: usize) -> Result<Inspection, sqlx::Error> {
     let options = &address.hosts[host];
-    let first = if address.unprepared { options.clone() } else { options.clone().options([MARKER]) };
-    let mut connection = match PgConnection::connect_with(&first).await {
-        Err(error) if rejects_marker(&error) => PgConnection::connect_with(options).await?,
-        connected => connected?,
-    };
+    let (mut connection, is_marked) =
+        match PgConnection::connect_with(&options.clone().options([MARKER])).await {
+            Err(error) if rejects_marker(&error) => (PgConnection::connect_with(options).await?, false),
+            connected => (connected?, true),
+        };
     let began = Instant::now();
-    let Status { flavor, is_writable, is_direct } = status(&mut connection, "").await?;
+    let Status { flavor, is_standby, is_writable, is_direct } =
+        status(&mut connection, "", is_marked).await?;
+    if is_standby {
+        return Err(io::Error::other(STANDBY).into());
+    }
+    // The URL may declare a pooler that passes the marker on. CockroachDB needs a direct session to migrate a named
+    // schema, so there the marker alone decides.
+    let is_pooled = !is_direct || (address.unprepared && flavor != Flavor::Cockroach);
     let round_trip = began.elapsed();
     let wanted = if flavor == Flavor::Cockroach { COCKROACH_SETTINGS } else { POSTGRES_SETTINGS };
     let mut settings = accepted(&mut connection, wanted).await?;
@@ -95,30 +112,28 @@ pub(crate) async fn inspect(address: &Address, host: usize) -> Result<Inspection
     }
     // The inspection is complete even if the goodbye is lost.
     let _ = connection.close().await;
-    Ok(Inspection {
-        profile: Profile { host, flavor, is_pooled: !is_direct, settings },
-        is_writable,
-        round_trip,
-    })
+    Ok(Inspection { profile: Profile { host, flavor, is_pooled, settings }, is_writable, round_trip })
 }
 
-/// Whether a connection may have been refused because of [`MARKER`], rather than for credentials, the database's name,
-/// resources or a shutdown.
+/// Whether a connection may have been refused because of [`MARKER`]: as a protocol violation, an unsupported feature, an
+/// unknown setting, or in a message that names it.
 pub(crate) fn rejects_marker(error: &sqlx::Error) -> bool {
-    code_of(error).is_some_and(|code| !matches!(code.get(..2), Some("28" | "3D" | "53" | "57")))
+    let is_named = error.as_database_error().is_some_and(|error| error.message().contains(MARKER.0));
+    is_named || code_of(error).is_some_and(|code| matches!(&*code, "08P01" | "0A000" | "42704" | "42601"))
 }
 
 /// Runs `prefix`, then [`INSPECT`], in one round trip.
-async fn status(connection: &mut PgConnection, prefix: &str) -> Result<Status, sqlx::Error> {
-    let rows = sqlx::raw_sql(AssertSqlSafe(format!("{prefix}{INSPECT}"))).fetch_all(connection).await?;
+async fn status(connection: &mut PgConnection, prefix: &str, is_marked: bool) -> Result<Status, sqlx::Error> {
+    let query = format!("{prefix}{INSPECT}, {}", if is_marked { READ_MARKER } else { "false" });
+    let rows = sqlx::raw_sql(AssertSqlSafe(query)).fetch_all(connection).await?;
     let row = rows.first().ok_or(sqlx::Error::RowNotFound)?;
-    // A standby may lag, and would then admit a user who has been disabled.
-    if row.try_get(1)? {
-        return Err(io::Error::other("the database server is a standby").into());
-    }
     let is_cockroach = row.try_get::<&str, _>(0)?.contains("CockroachDB");
-    let flavor = if is_cockroach { Flavor::Cockroach } else { Flavor::Postgres };
-    Ok(Status { flavor, is_writable: row.try_get(2)?, is_direct: row.try_get(3)? })
+    Ok(Status {
+        flavor: if is_cockroach { Flavor::Cockroach } else { Flavor::Postgres },
+        is_standby: row.try_get(1)?,
+        is_writable: row.try_get(2)?,
+        is_direct: row.try_get(3)?,
+    })
 }
 
 /// The longest prefix of `wanted` that the server accepts.
@@ -128,7 +143,7 @@ async fn accepted(connection: &mut PgConnection, wanted: &[&str]) -> Result<Vec<
         let trial = format!("BEGIN; {}ROLLBACK", statements("SET LOCAL", &settings));
         match sqlx::raw_sql(AssertSqlSafe(trial)).execute(&mut *connection).await {
             Ok(_) => break,
-            Err(sqlx::Error::Database(_)) => {
+            Err(error) if code_of(&error).is_some() && !is_transient(&error) => {
                 sqlx::raw_sql("ROLLBACK").execute(&mut *connection).await?;
                 settings.pop();
             }
@@ -186,15 +201,15 @@ impl Endpoint {
                 let (validity, session) = (Arc::clone(&for_new), session.clone());
                 Box::pin(async move {
                     // The host name may lead to another server by now.
-                    let checked = match status(connection, &session).await {
-                        Ok(status) if is_pooled || status.is_direct => return Ok(()),
-                        Ok(_) => {
-                            Err(io::Error::other("the database is now behind a connection pooler").into())
+                    let change = match status(connection, &session, !is_pooled).await? {
+                        Status { is_standby: true, .. } => STANDBY,
+                        Status { is_direct: false, .. } if !is_pooled => {
+                            "the database is now behind a connection pooler"
                         }
-                        Err(error) => Err(error),
+                        Status { .. } => return Ok(()),
                     };
                     validity.is_outdated.store(true, Ordering::Relaxed);
-                    checked
+                    Err(io::Error::other(change).into())
                 })
             })
             .connect_lazy_with(options);
@@ -204,6 +219,11 @@ impl Endpoint {
     /// Keeps all existing connections from being reused.
     pub(crate) fn retire_connections(&self) {
         *self.validity.retired_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    /// Whether [`Endpoint::retire_connections`] was called after that time.
+    pub(crate) fn was_retired_since(&self, time: Instant) -> bool {
+        !self.validity.admits(time.elapsed())
     }
 
     /// Requires a new inspection before the host is used again.

@@ -172,6 +172,13 @@ pub(crate) fn code_of(error: &sqlx::Error) -> Option<std::borrow::Cow<'_, str>> 
     error.as_database_error()?.code()
 }
 
+/// Whether a driver's error may pass by itself.
+pub(crate) fn is_transient(error: &sqlx::Error) -> bool {
+    use Failure::{Again, Interrupted, Lost, Silent, Unknown};
+    matches!(error, sqlx::Error::PoolTimedOut)
+        || matches!(Failure::of(error), Again | Lost | Silent | Unknown | Interrupted)
+}
+
 impl Error {
     /// Whether the statement named a table that does not exist.
     pub(crate) fn is_missing_table(&self) -> bool {
@@ -185,13 +192,7 @@ impl Error {
 
     /// Whether the error is an outage that may pass without a change to the database's settings or privileges.
     pub(crate) fn is_transient(&self) -> bool {
-        match self {
-            Self::Unavailable { source: None | Some(sqlx::Error::PoolTimedOut), .. } => true,
-            Self::Unavailable { source: Some(error), .. } => {
-                !matches!(Failure::of(error), Failure::ReadOnly | Failure::Down)
-            }
-            _ => false,
-        }
+        matches!(self, Self::Unavailable { source, .. } if source.as_ref().is_none_or(is_transient))
     }
 
     /// The reason why TLS with the database failed, if it offers none or its certificate was rejected.

@@ -25,6 +25,8 @@ use crate::{
 
 /// The head start that each host has over the next.
 const STAGGER: Duration = Duration::from_millis(100);
+/// The time that the current PostgreSQL primary has to respond before other hosts are contacted.
+const PRIMARY_HEAD_START: Duration = Duration::from_secs(2);
 /// The time that one host has to complete an inspection.
 const INSPECTION: Duration = Duration::from_secs(5);
 /// The time that callers wait for a search before they try the previous host again.
@@ -118,9 +120,11 @@ impl Hosts {
         self.state.borrow().usable().ok_or(sqlx::Error::PoolTimedOut)
     }
 
-    /// Looks for a better host in the background, if the URL names several.
-    pub(crate) fn fail_over(self: &Arc<Self>) {
-        if self.count > 1 {
+    /// Looks for a better host in the background, if the URL names several and the node has not left `failed` already.
+    pub(crate) fn fail_over(self: &Arc<Self>, failed: Option<&Arc<Endpoint>>) {
+        let is_current =
+            |failed| self.state.borrow().current.as_ref().is_some_and(|used| Arc::ptr_eq(used, failed));
+        if self.count > 1 && failed.is_none_or(is_current) {
             self.start_search();
         }
     }
@@ -164,15 +168,22 @@ impl Hosts {
     async fn inspect_all(&self, address: &Arc<Address>) -> Result<Inspection, sqlx::Error> {
         // PostgreSQL has one primary, and a former one that comes back writable must not win over it. Any node of
         // CockroachDB will do, and the one that failed may be cut off from the others.
-        let first = self.state.borrow().current.as_ref().map_or(self.first, |endpoint| {
-            endpoint.profile.host + usize::from(endpoint.profile.flavor == Flavor::Cockroach)
-        });
-        let count = self.count;
+        let current =
+            self.state.borrow().current.as_ref().map(|used| (used.profile.host, used.profile.flavor));
+        let (first, head_start) = match current {
+            None => (self.first, Duration::ZERO),
+            Some((host, Flavor::Cockroach)) => (host + 1, Duration::ZERO),
+            Some((host, _)) => (host, self.liveness.allow(PRIMARY_HEAD_START)),
+        };
+        let (count, first_failed) = (self.count, watch::Sender::new(false));
         let mut inspections = JoinSet::new();
         for (host, turn) in (first..first + count).map(|host| host % count).zip(0..) {
-            let address = Arc::clone(address);
+            let (address, mut first_failed) = (Arc::clone(address), first_failed.subscribe());
             inspections.spawn(async move {
-                sleep(STAGGER * turn).await;
+                if turn > 0 {
+                    drop(timeout(head_start, first_failed.wait_for(|has_failed| *has_failed)).await);
+                    sleep(STAGGER * turn).await;
+                }
                 let inspected = timeout(INSPECTION, endpoint::inspect(&address, host)).await;
                 (turn, inspected.unwrap_or_else(|_| Err(io::Error::from(io::ErrorKind::TimedOut).into())))
             });
@@ -183,6 +194,7 @@ impl Hosts {
                 Ok(found) if found.is_writable => return Ok(found),
                 other => others.push((turn, other)),
             }
+            first_failed.send_replace(true);
         }
         let best = others.into_iter().min_by_key(|(turn, inspected)| (inspected.is_err(), *turn));
         best.map_or(Err(sqlx::Error::WorkerCrashed), |(_, inspected)| inspected)

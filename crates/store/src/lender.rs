@@ -35,6 +35,16 @@ const MAX_SCHEMA_CHANGE: Duration = Duration::from_hours(12);
 /// The time limit for cleaning up a returned connection.
 const RETURN: Duration = Duration::from_secs(1);
 
+/// The interval at which a migration step is checked.
+const STEP_CHECK: Duration = Duration::from_secs(5);
+/// The comment by which [`NO_STEP_RUNS`] recognizes a migration step.
+const STEP_TAG: &str = "/* keyraft migration */";
+
+const NO_STEP_RUNS: Sql = Sql::new(
+    "lender::NO_STEP_RUNS",
+    "SELECT current_setting('track_activities') = 'on' AND NOT EXISTS (SELECT 1 FROM pg_stat_activity \
+     WHERE datname = current_database() AND state = 'active' AND query LIKE '/* keyraft migration */%')",
+);
 const IS_READ_ONLY: Sql =
     Sql::new("lender::IS_READ_ONLY", "SELECT current_setting('transaction_read_only') = 'on'");
 
@@ -92,7 +102,7 @@ impl Lender {
         timeout(limit, acquire).await.unwrap_or_else(|_| {
             // A pool that is merely busy is no reason to leave the host.
             if !self.hosts.liveness.has_responded_within(PROBE) {
-                self.hosts.fail_over();
+                self.hosts.fail_over(None);
             }
             Err(sqlx::Error::PoolTimedOut)
         })
@@ -126,12 +136,23 @@ impl Lender {
         };
         tokio::select! {
             biased;
-            response = response => {
-                self.hosts.liveness.record_response(sent.elapsed());
-                response
-            }
+            response = response => response,
             () = hangs => Err(timed_out()),
         }
+    }
+
+    /// Like [`Lender::bounded`], and records a success. `BEGIN` and the like do not count: they read no table.
+    async fn observed<T>(
+        &self,
+        sql: Sql,
+        response: impl Future<Output = Result<T, sqlx::Error>>,
+    ) -> Result<T, sqlx::Error> {
+        let sent = Instant::now();
+        let value = self.bounded(sql.text, response).await?;
+        if sql.name != IS_READ_ONLY.name {
+            self.hosts.liveness.record_response(sent.elapsed());
+        }
+        Ok(value)
     }
 
     /// Whether the tables of `statement` can be read over another connection.
@@ -142,12 +163,13 @@ impl Lender {
         let is_busy = || self.hosts.liveness.has_responded_within(limit);
         let Ok(Ok(mut loan)) = timeout(limit, self.lend()).await else { return is_busy() };
         let left = limit.saturating_sub(began.elapsed());
-        let probe = format!("{}{}", loan.endpoint.preamble, liveness::probe(statement));
+        let probe = loan.with_preamble(liveness::probe(statement));
         match timeout(left, loan.send_unbounded(probe)).await {
             Ok(Ok(())) => true,
             // Such as a table that has not been created yet.
             Ok(Err(error)) if !Failure::of(&error).is_outage() => true,
-            Ok(Err(_)) => false,
+            // The probe may have drawn a connection that was closed while idle.
+            Ok(Err(error)) => Failure::of(&error) == Failure::Lost && is_busy(),
             Err(_) => {
                 loan.close();
                 left < limit / 2 && is_busy()
@@ -155,16 +177,31 @@ impl Lender {
         }
     }
 
+    /// Waits until no response to a migration step can be expected any more: other connections to its host have failed,
+    /// or the server has finished and the response was lost, as when a firewall forgets an idle connection.
+    async fn step_is_lost(&self, endpoint: &Endpoint) {
+        let (sent, mut misses) = (Instant::now(), 0);
+        // A response may be under way at the first miss.
+        while misses < 2 && sent.elapsed() < MAX_SCHEMA_CHANGE && !endpoint.was_retired_since(sent) {
+            sleep(STEP_CHECK).await;
+            if endpoint.profile.flavor == Flavor::Postgres {
+                let rows = async { self.lend().await?.rows(NO_STEP_RUNS, Vec::new()).await }.await;
+                let has_ended = |row: &Row| matches!(row.bool(NO_STEP_RUNS, 0), Ok(true));
+                misses = if rows.is_ok_and(|rows| rows.iter().any(has_ended)) { misses + 1 } else { 0 };
+            }
+        }
+    }
+
     /// Retires all connections to a host, and looks for another, after an error that may affect them all.
-    fn react(&self, endpoint: &Endpoint, error: &sqlx::Error) {
+    fn react(&self, endpoint: &Arc<Endpoint>, error: &sqlx::Error) {
         if Failure::of(error).ends_connection() {
             self.leave(endpoint);
         }
     }
 
-    fn leave(&self, endpoint: &Endpoint) {
+    fn leave(&self, endpoint: &Arc<Endpoint>) {
         endpoint.retire_connections();
-        self.hosts.fail_over();
+        self.hosts.fail_over(Some(endpoint));
     }
 }
 
@@ -190,7 +227,7 @@ impl Loan {
     pub(crate) async fn rows(&mut self, sql: Sql, args: Vec<Arg>) -> Result<Vec<Row>, sqlx::Error> {
         let is_wrapped = self.wrap(sql).await?;
         let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
-        let rows = self.lender.bounded(sql.text, source::pg_rows(&mut **connection, sql, args)).await;
+        let rows = self.lender.observed(sql, source::pg_rows(&mut **connection, sql, args)).await;
         self.finish(rows, is_wrapped).await
     }
 
@@ -198,7 +235,7 @@ impl Loan {
     pub(crate) async fn exec(&mut self, sql: Sql, args: Vec<Arg>) -> Result<u64, sqlx::Error> {
         let is_wrapped = self.wrap(sql).await?;
         let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
-        let count = self.lender.bounded(sql.text, source::pg_exec(&mut **connection, sql, args)).await;
+        let count = self.lender.observed(sql, source::pg_exec(&mut **connection, sql, args)).await;
         self.finish(count, is_wrapped).await
     }
 
@@ -226,7 +263,17 @@ impl Loan {
 
     /// Reads a table by key, to check that the database serves data.
     pub(crate) async fn ping(&mut self) -> Result<(), sqlx::Error> {
-        self.send(format!("{}{}", self.endpoint.preamble, liveness::probe(""))).await
+        let probe = self.with_preamble(liveness::probe(""));
+        self.send(probe).await
+    }
+
+    /// Adds the settings that a read needs behind a pooler, in a transaction that ends with the loan.
+    fn with_preamble(&mut self, query: String) -> String {
+        if self.endpoint.preamble.is_empty() {
+            return query;
+        }
+        self.has_begun = true;
+        format!("BEGIN; {}{query}", self.endpoint.preamble)
     }
 
     /// Leaves a server that has become read-only, as a failed write would.
@@ -251,8 +298,12 @@ impl Loan {
             Flavor::Cockroach => step.to_owned(),
             _ => format!("{}SET LOCAL statement_timeout = 0; {step}", self.endpoint.preamble),
         };
-        let result = timeout(MAX_SCHEMA_CHANGE, self.send_unbounded(query)).await;
-        result.unwrap_or_else(|_| self.settle(Err(timed_out())))
+        let (lender, endpoint) = (self.lender.clone(), Arc::clone(&self.endpoint));
+        tokio::select! {
+            biased;
+            result = self.send_unbounded(format!("{STEP_TAG} {query}")) => result,
+            () = lender.step_is_lost(&endpoint) => self.settle(Err(timed_out())),
+        }
     }
 
     /// Begins a transaction.

@@ -59,7 +59,7 @@ impl Session {
                     .iter()
                     .any(|command| text.contains(command));
                 if changes_schema
-                    && (message.kind == b'P' || text.starts_with("SET") || self.is_in_transaction)
+                    && (message.kind == b'P' || text.contains("SET LOCAL") || self.is_in_transaction)
                 {
                     Verdict::Refuse("57000")
                 } else if is_begin && is_due(&mut self.transactions, TRANSACTIONS) {

@@ -107,3 +107,21 @@ async fn node_that_loses_the_lease_waits_for_the_new_holder() {
 
     assert_eq!(applied.expect("migrates"), 1);
 }
+
+#[tokio::test]
+async fn step_whose_response_is_lost_runs_again() {
+    let Some(fresh) = support::postgres().await else { return };
+    let (db, proxy) = behind_proxy(&fresh.url, Weather::Clear).await;
+    let blocker = block_one_step(&fresh.url).await;
+    let strand = async {
+        lease_beyond(&fresh.url, 0).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        proxy.strand();
+        blocker.close().await.expect("closes");
+    };
+
+    let (applied, ()) =
+        tokio::join!(tokio::time::timeout(Duration::from_mins(2), migrate::run(&db, "test")), strand);
+
+    assert_eq!(applied.expect("ends").expect("migrates"), 1);
+}
