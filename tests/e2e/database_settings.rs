@@ -112,9 +112,13 @@ async fn database_parts_name_ipv6_hosts_sockets_and_schemas_in_any_case() -> Res
     with("migrate", "127.0.0.1", ("KC_DB_SCHEMA", "Sso"))?;
     with("migrate", "127.0.0.1", ("KC_DB_SCHEMA", "Both"))?;
     with("migrate", &server.file(""), ("KC_DB_URL_PROPERTIES", "?currentSchema=%22My+Id%22"))?;
+    // Tables in the default schema stay in use, so none are created in `later`.
+    server.sql("CREATE SCHEMA later")?;
+    with("migrate", "127.0.0.1", ("KC_DB_URL_PROPERTIES", ""))?;
+    with("migrate", "127.0.0.1", ("KC_DB_URL_PROPERTIES", "?currentSchema=later"))?;
 
     let schemas = server.sql("SELECT schemaname FROM pg_tables WHERE tablename = 'realm' ORDER BY 1")?;
-    assert_eq!(schemas, "My Id\nSso\nboth");
+    assert_eq!(schemas, "My Id\nSso\nboth\npublic");
     if std::net::TcpListener::bind("[::1]:0").is_err() {
         skip("this machine has no IPv6");
         return Ok(());

@@ -247,6 +247,8 @@ impl Database {
         }
         if self.url.is_none() {
             url.set_default_port(self.port);
+            // Earlier releases ignored `currentSchema` in `db.properties` and created their tables in the default schema.
+            url.append_default_schemas();
         }
         if let Some(name) = &self.username {
             url.set_user(name);
@@ -334,7 +336,8 @@ mod tests {
             (
                 &[("KC_DB_URL_HOST", "db"), (properties, "?ssl=false&currentSchema=sso&prepareThreshold=0")]
                     [..],
-                "postgres://db:5432/keycloak?sslmode=prefer&options=-csearch_path%3Dsso&statement-cache-capacity=0",
+                "postgres://db:5432/keycloak?sslmode=prefer&options=-csearch_path%3Dsso%2C%22%24user%22%2Cpublic\
+                 &statement-cache-capacity=0",
             ),
             (
                 &[("KC_DB_URL_HOST", "a:1, fd00::2,[fd00::3]"), ("KC_DB_URL_PORT", "2")],

@@ -137,6 +137,13 @@ impl PostgresUrl {
         self.parameters.search_path = Some(search_path::of_setting(schema));
     }
 
+    /// Makes the server's default schemas follow `currentSchema`, so that tables which are already there stay in use.
+    pub fn append_default_schemas(&mut self) {
+        if let Some(path) = &mut self.parameters.search_path {
+            path.push_str(",\"$user\",public");
+        }
+    }
+
     /// Names the file with the only trusted CAs, unless the URL has `sslrootcert`.
     pub fn set_default_root_certificate(&mut self, file: &str) {
         self.parameters.root_certificate.get_or_insert_with(|| file.to_owned());
