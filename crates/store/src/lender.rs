@@ -329,7 +329,8 @@ impl Loan {
 
     async fn end(&mut self, statement: &'static str) -> Result<(), sqlx::Error> {
         let result = self.send(statement.to_owned()).await;
-        self.has_begun &= result.is_err();
+        // An error from the server, such as a serialization failure, ends the transaction too.
+        self.has_begun &= result.as_ref().is_err_and(|error| error.as_database_error().is_none());
         result
     }
 

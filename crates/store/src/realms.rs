@@ -3,7 +3,7 @@
 use keyraft_model::{Realm, RealmId};
 
 use crate::{
-    Db, Error, Source, Tx, Versioned,
+    Db, Error, Isolation, Source, Tx, Versioned,
     changes::Kind,
     doc,
     source::{Row, args},
@@ -32,6 +32,7 @@ statements! {
     DELETE = "DELETE FROM realm WHERE id = $1";
     DOOM = "INSERT INTO doomed_realm (id) VALUES ($1) ON CONFLICT (id) DO NOTHING";
     IS_DOOMED = "SELECT id FROM doomed_realm WHERE id = $1";
+    LOCK_DOOMED = "UPDATE doomed_realm SET id = $1 WHERE id = $1";
     LIST_DOOMED = "SELECT id FROM doomed_realm ORDER BY id";
     UNDOOM = "DELETE FROM doomed_realm WHERE id = $1";
     SWEEP_USER = sweep!("usr", "id");
@@ -220,9 +221,13 @@ pub async fn sweep(db: &Db, id: &RealmId) -> Result<(), Error> {
         let mut next = Some(String::new());
         while let Some(from) = next {
             let from = from.as_str();
-            let step = db.write(async |tx| {
-                // Another node may have finished the sweep, and the id may belong to a new realm.
-                if is_doomed(&tx, id).await? { delete_batch(&tx, sql, id, from).await } else { Ok(None) }
+            // Serializable batches in quick succession would abort the deletion of the next realm again and again.
+            let step = db.write_long(Isolation::ReadCommitted, async |tx| {
+                // Another node may finish the sweep, and the id may then belong to a new realm. The lock prevents that.
+                if tx.exec(LOCK_DOOMED, args![id]).await? == 0 {
+                    return Ok(None);
+                }
+                delete_batch(&tx, sql, id, from).await
             });
             next = step.await?;
         }

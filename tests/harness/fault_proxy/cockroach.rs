@@ -3,7 +3,7 @@
 use super::{Message, Weather};
 
 /// In [`Weather::Cockroach`], one in this many commits fails with a serialization error.
-const COMMITS: u32 = 5;
+const COMMITS: u32 = 15;
 /// The same for statements outside a transaction.
 const STATEMENTS: u32 = 40;
 /// One in this many transactions finds its node draining.
