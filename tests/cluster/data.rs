@@ -229,7 +229,8 @@ async fn all_disks_lost_and_the_database_kept_keeps_everybody_signed_in() -> Res
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let server = nodes.server(0)?;
     let realm = server.realm("kept", json!({})).await?;
-    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let introspects = json!({ "allow.token.introspection.without.audience.check": "true" });
+    let shop = Shop::open(&nodes, &realm, "shop", introspects).await?;
     let alice = realm.person("alice").await?;
     let mut browser = Agent::new(&server);
     let code = shop.code(0, &mut browser, &alice).await?;
