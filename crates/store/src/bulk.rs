@@ -12,7 +12,7 @@ pub(crate) const ROWS: usize = 128;
 /// Text of one statement, after which no row is added. CockroachDB refuses a message of more than 16 MiB.
 const BYTES: usize = 4 << 20;
 
-/// Texts of widened statements by the original's name and the number of rows. Each is made once and stays.
+/// Multi-row statements by the name of their single-row form and the row count. Each is built once and kept.
 static WIDE: LazyLock<RwLock<HashMap<(&'static str, usize), &'static str>>> = LazyLock::new(RwLock::default);
 
 /// Runs an `INSERT … VALUES (…)` of one row for many. With `DO UPDATE`, no two rows may have the same key.
