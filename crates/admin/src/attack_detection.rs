@@ -1,6 +1,6 @@
 //! `attack-detection/brute-force/users`.
 
-use keyraft_core::{attempts, audit};
+use keyraft_core::attempts;
 use keyraft_model::UserId;
 use serde_json::json;
 
@@ -29,7 +29,7 @@ pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn clear(cx: Context) -> Result<Reply, Error> {
     let user = UserId::from(cx.parameter("userId"));
     if cx.core.sessions.view().await?.failures(&cx.realm.realm.id, &user).is_none() {
-        audit::about(None);
+        crate::context::audit::about(None);
     }
     attempts::clear(&cx.core.sessions, &cx.realm.realm.id, Some(&user)).await?;
     Ok(Reply::Nothing)

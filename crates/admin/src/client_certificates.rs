@@ -27,7 +27,7 @@ const PARTS: [(&str, &str); 4] = [
 /// `GET …`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let covers = cx.core.covers_client(&cx.realm, &view.client, &cx.authority).await?;
+    let covers = cx.core.has_all_permissions_of_client(&cx.realm, &view.client, &cx.actor).await?;
     let mut shown = Map::new();
     for (member, end) in PARTS {
         let value = view.client.attribute(&format!("{}.{end}", cx.parameter("attr")));
@@ -76,6 +76,6 @@ pub(crate) async fn keep(cx: &Context, keys: &Map<String, Value>) -> Result<(), 
         attributes.insert("use.jwks.url".to_owned(), json!("false"));
     }
     let given = [("attributes".to_owned(), Value::Object(attributes))].into_iter().collect();
-    cx.core.update_client(&cx.realm, &view, &given, &cx.authority).await?;
+    cx.core.update_client(&cx.realm, &view, &given, &cx.actor).await?;
     Ok(())
 }

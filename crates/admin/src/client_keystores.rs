@@ -37,7 +37,7 @@ pub(crate) async fn download(cx: Context) -> Result<Reply, Error> {
     let certificate = attribute("certificate").and_then(encoding::from_base64);
     let certificate = certificate.ok_or_else(|| Error::not_found("keypair not generated for client"))?;
     let pkcs1 = attribute("private.key").and_then(encoding::from_base64).map(Zeroizing::new);
-    if pkcs1.is_some() && !cx.core.covers_client(&cx.realm, &view.client, &cx.authority).await? {
+    if pkcs1.is_some() && !cx.core.has_all_permissions_of_client(&cx.realm, &view.client, &cx.actor).await? {
         return Err(Error::forbidden());
     }
     written(&cx, &view.client.client_id, &given, Pair { pkcs1, certificate }, "jks download").await

@@ -29,7 +29,7 @@ impl From<Violation> for Error {
 
 /// The caller of a client creation or update, as conditions see it.
 pub(crate) async fn updater(cx: &Context) -> Result<Updater, Error> {
-    let (source, server_url) = (Source::AdminApi(&cx.asker), cx.origin.realm_base(&cx.realm.realm));
+    let (source, server_url) = (Source::AdminApi(&cx.principal), cx.origin.realm_base(&cx.realm.realm));
     Ok(cx.core.client_updater(&cx.realm, source, cx.origin.client_ip, server_url).await?)
 }
 

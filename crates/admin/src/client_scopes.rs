@@ -1,6 +1,6 @@
 //! `client-scopes`.
 
-use keyraft_core::authority::Right;
+use keyraft_core::actor::Permission;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json as body, nulls, reply::Reply, representation};
@@ -9,7 +9,7 @@ const UNKNOWN: &str = "Could not find client scope";
 
 /// `GET client-scopes`. Who may only query clients gets an empty list.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    if !cx.authority.has(Right::ViewClients) {
+    if !cx.actor.has(Permission::ViewClients) {
         return Ok(Reply::Json(json!([])));
     }
     Ok(Reply::Json(cx.realm.scopes.values().map(representation::client_scope).collect::<Value>()))
@@ -34,7 +34,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 /// Refuses mappers that give a role which the caller may not give.
 async fn may_map(cx: &Context, given: &body::Object) -> Result<(), Error> {
     for mapper in keyraft_core::mappers::mappers_of(given)?.unwrap_or_default() {
-        cx.core.may_map(&cx.realm, &mapper, &cx.authority).await?;
+        cx.core.may_map(&cx.realm, &mapper, &cx.actor).await?;
     }
     Ok(())
 }

@@ -18,7 +18,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     if client.public_client {
         return Ok(Reply::Json(json!({"type": "secret"})));
     }
-    let covers = cx.core.covers_client(&cx.realm, client, &cx.authority).await?;
+    let covers = cx.core.has_all_permissions_of_client(&cx.realm, client, &cx.actor).await?;
     Ok(Reply::Json(match &client.secret {
         None => json!({"type": "secret"}),
         Some(_) if !covers => json!({"type": "secret", "value": MASKED}),
@@ -31,7 +31,7 @@ pub(crate) async fn regenerate(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     told("*", || json!({"type": "secret", "value": MASKED}));
     client_policies::updater(&cx).await?.check_new_secret(&cx.realm, &view.client)?;
-    let secret = cx.core.renew_client_secret(&cx.realm, &view, &cx.authority).await?;
+    let secret = cx.core.renew_client_secret(&cx.realm, &view, &cx.actor).await?;
     Ok(Reply::Json(json!({"type": "secret", "value": secret})))
 }
 

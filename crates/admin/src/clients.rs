@@ -1,7 +1,7 @@
 //! `clients`.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, authority::Right, client_policies::Event, outbound::UrlSource};
+use keyraft_core::{Error as CoreError, actor::Permission, client_policies::Event, outbound::UrlSource};
 use keyraft_model::{Client, ClientUuid, RealmId};
 use serde_json::{Value, json};
 
@@ -16,7 +16,7 @@ use crate::{
 /// `GET clients`: all, one by `clientId`, or those that contain it. Who may only query gets an empty list.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
-    if !cx.authority.has(Right::ViewClients) {
+    if !cx.actor.has(Permission::ViewClients) {
         return Ok(Reply::Json(json!([])));
     }
     let pairs = crate::users::attributes(cx.query.filled("q").unwrap_or_default());
@@ -46,9 +46,9 @@ async fn show(
     client: &Client,
     management: &[(RealmId, ClientUuid)],
 ) -> Result<representation::Members, Error> {
-    let covers = cx.core.covers_client(&cx.realm, client, &cx.authority).await?;
+    let covers = cx.core.has_all_permissions_of_client(&cx.realm, client, &cx.actor).await?;
     let reach = Reach { covers, is_management: management.iter().any(|(_, id)| *id == client.id) };
-    Ok(representation::client(&cx.realm, client, &cx.authority, reach))
+    Ok(representation::client(&cx.realm, client, &cx.actor, reach))
 }
 
 /// `POST clients`.
@@ -57,7 +57,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     client_policies::check_change(&cx, None, &mut given).await?;
     let client = cx
         .core
-        .create_client(&cx.realm, &given, &cx.authority, UrlSource::Administrator)
+        .create_client(&cx.realm, &given, &cx.actor, UrlSource::Administrator)
         .await
         .map_err(refused)?;
     Ok(cx.created(client.id.as_str()))
@@ -76,7 +76,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let mut given = cx.object("ClientRepresentation")?;
     client_policies::check_change(&cx, Some(&view.client), &mut given).await?;
-    cx.core.update_client(&cx.realm, &view, &given, &cx.authority).await.map_err(refused)?;
+    cx.core.update_client(&cx.realm, &view, &given, &cx.actor).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
 
@@ -86,10 +86,7 @@ pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
     let patch = crate::patch::read(&cx, "ClientRepresentation")?;
     let has_policies = !cx.realm.client_policies().is_empty();
     let updater = if has_policies { Some(client_policies::updater(&cx).await?) } else { None };
-    cx.core
-        .patch_client(&cx.realm, &view, &patch, &cx.authority, updater.as_ref())
-        .await
-        .map_err(refused)??;
+    cx.core.patch_client(&cx.realm, &view, &patch, &cx.actor, updater.as_ref()).await.map_err(refused)??;
     Ok(Reply::Nothing)
 }
 
@@ -99,7 +96,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let client = &view.client;
     client_policies::check_access(&cx, Event::Unregister, client)?;
     told("ClientRepresentation", || json!({"id": client.id.as_str(), "clientId": client.client_id}));
-    cx.core.delete_client(&cx.realm, &view, &cx.authority).await.map_err(|error| match error {
+    cx.core.delete_client(&cx.realm, &view, &cx.actor).await.map_err(|error| match error {
         CoreError::Invalid { rule, .. } => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", rule),
         other => other.into(),
     })?;

@@ -40,7 +40,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let body = read(&cx)?;
     let role = found(&cx, true).await?;
     let added = listed(&cx, &body?)?;
-    cx.core.give_roles(&cx.realm, RolesOf::Role(&role.id), &added, &cx.authority).await?;
+    cx.core.give_roles(&cx.realm, RolesOf::Role(&role.id), &added, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 
@@ -49,7 +49,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let body = read(&cx)?;
     let role = found(&cx, true).await?;
     let removed = listed(&cx, &body?)?;
-    cx.core.take_roles(&cx.realm, RolesOf::Role(&role.id), &removed, &cx.authority).await?;
+    cx.core.take_roles(&cx.realm, RolesOf::Role(&role.id), &removed, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 

@@ -6,7 +6,8 @@ use axum::body::Bytes;
 use http::{HeaderMap, header};
 use keyraft_core::{
     ClientView, Core, RealmView, UserRecord,
-    authority::{Asker, Authority, Right},
+    actor::{Actor, Permission, Principal},
+    input::Input,
 };
 use keyraft_model::{ClientUuid, GroupId, Role, RoleId, ScopeId, UserId};
 use keyraft_oidc::Oidc;
@@ -22,10 +23,15 @@ use crate::{
     routes::Parameters,
 };
 
-/// Has the realm's events keep a body of that class.
-pub(crate) fn told(class: &str, body: impl FnOnce() -> Value) {
-    keyraft_core::audit::given(|| crate::audit::kept(&body(), class));
+/// TODO-AUDIT: every call of these goes, and then they do.
+pub(crate) mod audit {
+    pub(crate) fn detail(_name: &str, _value: &str) {}
+    pub(crate) fn made(_id: &str) {}
+    pub(crate) fn about(_resource: Option<&str>) {}
 }
+
+/// TODO-AUDIT: every call of this goes, and then it does.
+pub(crate) fn told(_class: &str, _body: impl FnOnce() -> Value) {}
 
 /// One request, let in.
 pub(crate) struct Context {
@@ -33,12 +39,12 @@ pub(crate) struct Context {
     pub(crate) core: Core,
     /// The protocol.
     pub(crate) oidc: Oidc,
-    /// Who asks.
-    pub(crate) asker: Asker,
+    /// The authenticated user and the client that their token was issued to.
+    pub(crate) principal: Principal,
     /// The realm that the path names; the caller's own where it names none.
     pub(crate) realm: Arc<RealmView>,
-    /// What the caller may do there.
-    pub(crate) authority: Authority,
+    /// The caller, with their permissions in that realm.
+    pub(crate) actor: Actor,
     /// Whether the operation changes anything.
     pub(crate) writes: bool,
     /// Values of the path's variables.
@@ -53,8 +59,6 @@ pub(crate) struct Context {
     pub(crate) origin: RequestOrigin,
     /// The address of the request without its query, for `Location`.
     pub(crate) url: String,
-    /// The request's path as it was sent.
-    pub(crate) path: String,
 }
 
 impl Context {
@@ -68,12 +72,12 @@ impl Context {
         self.origin.client_ip.to_string()
     }
 
-    /// Refuses a caller without `right`.
+    /// Refuses a caller without `permission`.
     ///
     /// # Errors
     /// 403.
-    pub(crate) fn require(&self, right: Right) -> Result<(), Error> {
-        if self.authority.has(right) { Ok(()) } else { Err(Error::forbidden()) }
+    pub(crate) fn require(&self, permission: Permission) -> Result<(), Error> {
+        if self.actor.has(permission) { Ok(()) } else { Err(Error::forbidden()) }
     }
 
     /// The body as an object of that class, without its `null` fields.
@@ -84,8 +88,15 @@ impl Context {
         self.takes("application/json")?;
         let mut object = json::object(&self.body, class)?;
         nulls::strip(&mut object);
-        told(class, || Value::Object(object.clone()));
         Ok(object)
+    }
+
+    /// The body as the input of an operation.
+    ///
+    /// # Errors
+    /// 415; 400 with the fault.
+    pub(crate) fn input<I: Input>(&self) -> Result<I, Error> {
+        Ok(I::from_object(self.object(I::CLASS)?)?)
     }
 
     /// The body as a map of strings, with its `null` entries.
@@ -94,9 +105,7 @@ impl Context {
     /// 415; 400 with the fault.
     pub(crate) fn string_map(&self) -> Result<Object, Error> {
         self.takes("application/json")?;
-        let map = json::object(&self.body, "{t}")?;
-        told("{t}", || Value::Object(map.clone()));
-        Ok(map)
+        Ok(json::object(&self.body, "{t}")?)
     }
 
     /// The body as a list, without the `null` fields of its elements.
@@ -107,7 +116,6 @@ impl Context {
         self.takes("application/json")?;
         let mut list = json::list(&self.body, element)?;
         list.iter_mut().for_each(nulls::strip_within);
-        told(&format!("[{element}]"), || Value::Array(list.clone()));
         Ok(list)
     }
 

@@ -1,7 +1,7 @@
 //! `users/{id}/credentials` and setting passwords.
 
 use http::StatusCode;
-use keyraft_core::{audit, passwords::PASSWORD_HISTORY, users::NewPassword};
+use keyraft_core::{passwords::PASSWORD_HISTORY, users::NewPassword};
 use keyraft_crypto::Secret;
 use keyraft_model::{CredentialId, User};
 use serde_json::{Value, json};
@@ -20,16 +20,16 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     // Without his second factor, his password is enough to become him.
-    if !cx.authority.covers_user(&cx.realm, &record) {
+    if !cx.actor.has_all_permissions_of_user(&cx.realm, &record) {
         return Err(keyraft_core::Error::Denied("the user has more authority than the caller").into());
     }
     let id = CredentialId::from(cx.parameter("credentialId"));
     let held = cx.core.credentials(&cx.realm.realm.id, &record.user.id).await?;
     if let Some(credential) = held.iter().find(|held| held.id == id) {
-        audit::detail("credential_type", &credential.kind);
-        audit::detail("credential_id", id.as_str());
+        crate::context::audit::detail("credential_type", &credential.kind);
+        crate::context::audit::detail("credential_id", id.as_str());
         if let Some(label) = &credential.user_label {
-            audit::detail("credential_user_label", label);
+            crate::context::audit::detail("credential_user_label", label);
         }
     }
     found(cx.core.delete_credential(&cx.realm, &record.user.id, &id).await)
@@ -83,7 +83,7 @@ pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
     may_be_held_by(&record.user)?;
     let temporary = given.get("temporary").and_then(Value::as_bool).unwrap_or(false);
     let new = NewPassword { password: Secret::new(password), temporary };
-    cx.core.reset_password(&cx.realm, &record, new, &cx.authority, &cx.ip()).await?;
+    cx.core.reset_password(&cx.realm, &record, new, &cx.actor, &cx.ip()).await?;
     Ok(Reply::Nothing)
 }
 

@@ -31,6 +31,6 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 
 async fn set(cx: Context, is_default: bool) -> Result<Reply, Error> {
     let group = cx.group_named("groupId", "Group not found")?;
-    cx.core.set_default_group(&cx.realm, &group.id, is_default, &cx.authority).await.map_err(gone)?;
+    cx.core.set_default_group(&cx.actor, &cx.realm, &group.id, is_default).await.map_err(gone)?;
     Ok(Reply::Nothing)
 }

@@ -13,7 +13,7 @@ use axum::{
 use http::{HeaderValue, Method, StatusCode, header, request::Parts};
 use keyraft_core::{
     RealmView,
-    authority::{Asker, Authority, Right},
+    actor::{Actor, Permission, Principal, RequestInfo},
 };
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, ScopeId, UserId};
 use keyraft_oidc::{
@@ -24,7 +24,6 @@ use keyraft_web::RequestOrigin;
 use percent_encoding::percent_decode_str;
 
 use crate::{
-    audit,
     context::Context,
     error::Error,
     query::Query,
@@ -95,51 +94,50 @@ async fn answer(
         }
         _ => Arc::clone(&bearer.realm),
     };
-    let asker =
-        Asker { realm: bearer.realm, user: bearer.user, client: bearer.client, scopes: bearer.scopes };
-    let authority = oidc.core.authority(&asker, &realm).await?;
-    let gone = async || gone(oidc, &realm, &authority, &path).await;
+    let principal =
+        Principal { realm: bearer.realm, user: bearer.user, client: bearer.client, scopes: bearer.scopes };
+    let request = RequestInfo {
+        ip: origin.client_ip.to_string(),
+        issuer: Some(origin.issuer(&realm.realm)),
+        resource_path: resource_path(parts.uri.path()),
+    };
+    let actor = oidc.core.administrator(&principal, &realm).await?.with_request(request);
+    let gone = async || gone(oidc, &realm, &actor, &path).await;
     let (route, parameters) = match routes::find(parts.method.as_str(), &path) {
         Match::Row(route, parameters) => (route, parameters),
         Match::NotFound => return Err(gone().await?.unwrap_or_else(Error::no_path)),
         Match::WrongMethod => return Err(gone().await?.unwrap_or_else(Error::wrong_method)),
     };
-    if !authority.has(route.right) {
-        return Err(denied(oidc, &realm, &authority, &parameters).await?);
+    if !actor.has(route.permission) {
+        return Err(denied(oidc, &realm, &actor, &parameters).await?);
     }
     let Some(operation) = route.operation else { return Err(unbuilt::sentence(route)) };
     let body = read(body, limit(route)).await?;
     let context = Context {
         core: oidc.core.clone(),
         oidc: oidc.clone(),
-        asker,
+        principal,
         realm,
-        authority,
+        actor,
         writes: route.method != "GET",
         parameters,
         query: Query::read(parts.uri.query()),
         body,
         headers: parts.headers,
         url: format!("{}{}", origin.admin(), parts.uri.path()),
-        path: parts.uri.path().to_owned(),
         origin,
     };
-    let audit = audit::of(route, &context).await?;
     let issuer = context.origin.issuer(&context.realm.realm);
-    let operation = |context| keyraft_core::logout::with_issuer(issuer, operation(context));
-    let mut response = match audit {
-        None => operation(context).await?,
-        Some(audit) => {
-            let reply = keyraft_core::audit::around(Arc::clone(&audit), operation(context)).await?;
-            audit.finish(&oidc.core).await?;
-            reply
-        }
-    }
-    .into_response();
+    let mut response = keyraft_core::logout::with_issuer(issuer, operation(context)).await?.into_response();
     if routes::says_no_cache(route) {
         response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     }
     Ok(response)
+}
+
+/// The part of a path below `/admin/realms/{realm}`, if there is one.
+fn resource_path(path: &str) -> Option<String> {
+    path.trim_matches('/').splitn(4, '/').nth(3).map(str::to_owned)
 }
 
 /// The segments of a path, each decoded on its own; `None` when one is no text.
@@ -152,21 +150,21 @@ pub(crate) fn segments(path: &str) -> Option<Vec<String>> {
 async fn denied(
     oidc: &Oidc,
     realm: &RealmView,
-    authority: &Authority,
+    actor: &Actor,
     parameters: &Parameters,
 ) -> Result<Error, Error> {
-    if let Some(id) = parameters.get("user-id").filter(|_| authority.has(Right::QueryUsers))
+    if let Some(id) = parameters.get("user-id").filter(|_| actor.has(Permission::QueryUsers))
         && oidc.core.user(realm, &UserId::from(id.as_str())).await?.is_none()
     {
         return Ok(Error::not_found("User not found"));
     }
-    if let Some(id) = parameters.get("client-uuid").filter(|_| authority.has(Right::QueryClients))
+    if let Some(id) = parameters.get("client-uuid").filter(|_| actor.has(Permission::QueryClients))
         && oidc.core.client_by_id(realm, &ClientUuid::from(id.as_str())).await?.is_none()
     {
         return Ok(Error::not_found("Could not find client"));
     }
     let organization = parameters.get("org-id").map(|id| OrganizationId::from(id.as_str()));
-    if let Some(id) = organization.filter(|_| authority.has(Right::QueryOrganizations))
+    if let Some(id) = organization.filter(|_| actor.has(Permission::QueryOrganizations))
         && realm.organizations.find(&id).is_none()
     {
         return Ok(Error::Message(StatusCode::NOT_FOUND, "Organization not found.".to_owned()));
@@ -179,7 +177,7 @@ async fn denied(
 async fn gone(
     oidc: &Oidc,
     realm: &RealmView,
-    authority: &Authority,
+    actor: &Actor,
     path: &[String],
 ) -> Result<Option<Error>, Error> {
     let [_, realms, _, kind, id, ..] = path else { return Ok(None) };
@@ -188,11 +186,11 @@ async fn gone(
     }
     let id = id.as_str();
     let needed = match kind.as_str() {
-        "users" => Right::QueryUsers,
-        "groups" => Right::QueryGroups,
-        _ => Right::QueryClients,
+        "users" => Permission::QueryUsers,
+        "groups" => Permission::QueryGroups,
+        _ => Permission::QueryClients,
     };
-    if !authority.has(needed) {
+    if !actor.has(needed) {
         return Ok(None);
     }
     let missing = match kind.as_str() {

@@ -72,10 +72,10 @@ pub(crate) async fn test_connection(cx: Context) -> Result<Reply, Error> {
     let settings: Attributes = given.iter().map(|(name, value)| (name.clone(), text(value))).collect();
     let settings = unmasked(settings, &cx.realm.realm.smtp_server);
     let not_sent = || failed("Failed to send email".to_owned());
-    let Some(address) = cx.asker.user.user.email.clone().filter(|address| !address.is_empty()) else {
+    let Some(address) = cx.principal.user.user.email.clone().filter(|address| !address.is_empty()) else {
         return Err(not_sent());
     };
-    let letter = Letter::test(&texts(&cx, &cx.asker.user.user));
+    let letter = Letter::test(&texts(&cx, &cx.principal.user.user));
     let smtp = Smtp::of(&settings).map_err(|_| not_sent())?;
     let (realm, base) = (&cx.realm.realm.id, cx.origin.realm_base(&cx.realm.realm));
     cx.core.mail.send(realm, base, &smtp, &message(&address, letter)).await.map_err(|_| not_sent())?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{ClientView, authority::Right};
+use keyraft_core::{ClientView, actor::Permission};
 use keyraft_model::{ClientUuid, ProtocolMapper, Role, RoleId, UserId};
 use keyraft_oidc::{
     example::{Case, Example, example},
@@ -31,7 +31,7 @@ pub(crate) async fn userinfo(cx: Context) -> Result<Reply, Error> {
 async fn shown(cx: &Context, kind: Example) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let user = cx.query.filled("userId").ok_or_else(|| Error::not_found("No userId provided"))?;
-    cx.require(Right::ViewUsers)?;
+    cx.require(Permission::ViewUsers)?;
     let user = cx.core.user(&cx.realm, &UserId::from(user)).await?;
     let user = user.ok_or_else(|| Error::not_found("No user found"))?;
     let case = Case {

@@ -43,7 +43,7 @@ pub(crate) async fn set_config(cx: Context) -> Result<Reply, Error> {
     for (name, absent) in [("eventsEnabled", json!(false)), ("eventsExpiration", json!(0))] {
         changed.entry(name).or_insert(absent);
     }
-    cx.core.update_realm(&cx.realm, &changed, &cx.authority).await?;
+    cx.core.update_realm(&cx.realm, &changed, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 

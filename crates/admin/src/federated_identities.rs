@@ -18,7 +18,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let given = cx.object("FederatedIdentityRepresentation")?;
     let provider = cx.parameter("provider");
-    let linked = cx.core.link_user(&cx.realm, &record, provider, &given, &cx.authority).await;
+    let linked = cx.core.link_user(&cx.realm, &record, provider, &given, &cx.actor).await;
     linked.map_err(|error| match error {
         CoreError::Conflict { .. } => {
             let sentence = "User is already linked with provider".to_owned();

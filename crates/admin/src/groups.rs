@@ -3,14 +3,13 @@
 use std::collections::HashMap;
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, authority::Right};
+use keyraft_core::{Error as CoreError, actor::Permission, groups::GroupInput};
 use keyraft_model::{ClientUuid, Group, GroupId};
 use serde_json::{Value, json};
 
 use crate::{
-    context::{Context, told},
+    context::Context,
     error::Error,
-    json::{self, Object},
     query::DEFAULT_MAX,
     reply::Reply,
     representation::{self, GroupShape},
@@ -45,7 +44,7 @@ impl Wanted {
 /// `GET groups`: top-level groups, or what a search finds with the way to it. Who may only query sees none.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
-    if !cx.authority.has(Right::ViewGroups) {
+    if !cx.actor.has(Permission::ViewGroups) {
         return Ok(Reply::Json(json!([])));
     }
     let wanted = Wanted::of(&cx, true);
@@ -96,11 +95,8 @@ async fn shown<'a>(
     inner: &(dyn Fn(&Group) -> Vec<&'a Group> + Send + Sync),
 ) -> Result<Reply, Error> {
     let names = if wanted.full { client_ids(cx, groups).await? } else { HashMap::new() };
-    let shape = GroupShape {
-        full: wanted.full.then_some(&names),
-        counted: wanted.counted,
-        access: Some(&cx.authority),
-    };
+    let shape =
+        GroupShape { full: wanted.full.then_some(&names), counted: wanted.counted, access: Some(&cx.actor) };
     let owned = |group: &Group| inner(group).into_iter().cloned().collect::<Vec<_>>();
     Ok(Reply::Json(groups.iter().map(|group| tree(cx, group, shape, &owned)).collect::<Value>()))
 }
@@ -138,11 +134,11 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 
 /// `POST groups`: a new top-level group; with an id an existing one becomes top-level.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let given = cx.object("GroupRepresentation")?;
-    if let Some(moved) = moved(&cx, &given, None).await? {
+    let input: GroupInput = cx.input()?;
+    if let Some(moved) = moved(&cx, &input, None).await? {
         return Ok(moved);
     }
-    let group = cx.core.create_group(&cx.realm, None, &given).await?;
+    let group = cx.core.create_group(&cx.actor, &cx.realm, None, &input).await?;
     Ok(cx.created(group.id.as_str()))
 }
 
@@ -150,13 +146,13 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 /// moves here.
 pub(crate) async fn add_child(cx: Context) -> Result<Reply, Error> {
     let parent = cx.group_named("group-id", "Could not find group by id")?.id.clone();
-    let given = cx.object("GroupRepresentation")?;
-    if let Some(moved) = moved(&cx, &given, Some(&parent)).await? {
+    let input: GroupInput = cx.input()?;
+    if let Some(moved) = moved(&cx, &input, Some(&parent)).await? {
         return Ok(moved);
     }
-    let group = cx.core.create_group(&cx.realm, Some(&parent), &given).await?;
+    let group = cx.core.create_group(&cx.actor, &cx.realm, Some(&parent), &input).await?;
     let realm = cx.core.realm(&cx.realm.realm.realm).await?.ok_or_else(Error::no_path)?;
-    let shape = GroupShape { full: Some(&HashMap::new()), counted: false, access: Some(&cx.authority) };
+    let shape = GroupShape { full: Some(&HashMap::new()), counted: false, access: Some(&cx.actor) };
     let shown = representation::group(&realm, &group, shape, vec![]);
     let address = format!(
         "{}/admin/realms/{}/groups",
@@ -166,16 +162,16 @@ pub(crate) async fn add_child(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::CreatedWith(format!("{address}/{}", group.id), shown))
 }
 
-async fn moved(cx: &Context, given: &Object, parent: Option<&GroupId>) -> Result<Option<Reply>, Error> {
-    let Some(id) = json::text(given, "id") else { return Ok(None) };
-    let name = json::text(given, "name").filter(|name| !name.trim().is_empty());
+async fn moved(cx: &Context, input: &GroupInput, parent: Option<&GroupId>) -> Result<Option<Reply>, Error> {
+    let Some(id) = input.id.as_deref() else { return Ok(None) };
+    let name = input.name.as_deref().filter(|name| !name.trim().is_empty());
     name.ok_or_else(|| Error::message("Group name is missing"))?;
     let group = cx
         .realm
         .groups
         .find(&GroupId::from(id))
         .ok_or_else(|| Error::not_found("Could not find child by id"))?;
-    cx.core.move_group(&cx.realm, group, parent, &cx.authority).await?;
+    cx.core.move_group(&cx.actor, &cx.realm, group, parent, input).await?;
     Ok(Some(Reply::Nothing))
 }
 
@@ -183,26 +179,25 @@ async fn moved(cx: &Context, given: &Object, parent: Option<&GroupId>) -> Result
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_named("group-id", "Could not find group by id")?;
     let names = client_ids(&cx, &[group]).await?;
-    let shape = GroupShape { full: Some(&names), counted: true, access: Some(&cx.authority) };
+    let shape = GroupShape { full: Some(&names), counted: true, access: Some(&cx.actor) };
     Ok(Reply::Json(representation::group(&cx.realm, group, shape, vec![])))
 }
 
 /// `PUT groups/{group-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_named("group-id", "Could not find group by id")?;
-    let given = cx.object("GroupRepresentation")?;
-    if json::text(&given, "id").is_some_and(|id| id != group.id.as_str()) {
+    let input: GroupInput = cx.input()?;
+    if input.id.as_deref().is_some_and(|id| id != group.id.as_str()) {
         return Err(Error::message("Invalid group id"));
     }
-    cx.core.update_group(&cx.realm, group, &given).await?;
+    cx.core.update_group(&cx.actor, &cx.realm, group, &input).await?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE groups/{group-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_named("group-id", "Could not find group by id")?;
-    told("GroupRepresentation", || json!({"id": group.id.as_str(), "name": group.name}));
-    cx.core.delete_group(&cx.realm, &group.id, &cx.authority).await?;
+    cx.core.delete_group(&cx.actor, &cx.realm, group).await?;
     Ok(Reply::Nothing)
 }
 
@@ -234,7 +229,7 @@ pub(crate) async fn members(cx: Context) -> Result<Reply, Error> {
 /// `GET group-by-path/{path}`. Who may not view groups does not learn which there are.
 pub(crate) async fn by_path(cx: Context) -> Result<Reply, Error> {
     let group = cx.realm.groups.find_by_path(cx.parameter("path"));
-    let group = group.filter(|_| cx.authority.has(Right::ViewGroups));
+    let group = group.filter(|_| cx.actor.has(Permission::ViewGroups));
     let group = group.ok_or_else(|| Error::not_found("Group path does not exist"))?;
     let names = client_ids(&cx, &[group]).await?;
     let shape = GroupShape { full: Some(&names), counted: true, access: None };

@@ -17,12 +17,12 @@ pub(crate) async fn start(cx: Context) -> Result<Reply, Error> {
         return Err(Error::message("Service accounts cannot be impersonated"));
     }
     let mut cookies = CookieJar::read(&cx.headers, &cx.origin, &cx.realm.realm);
-    let by = (&cx.asker, &cx.authority);
+    let by = (&cx.principal, &cx.actor);
     impersonation::sign_in(&cx.oidc, (&cx.realm, &record), by, &cx.origin, &mut cookies).await?;
     let mut headers = HeaderMap::new();
     cookies.apply(&mut headers);
     let realm = &cx.realm.realm;
     let account = format!("{}/realms/{}/account", cx.origin.realm_base(realm), segment(&realm.realm));
-    let same_realm = cx.asker.realm.realm.id == realm.id;
+    let same_realm = cx.principal.realm.realm.id == realm.id;
     Ok(Reply::With(headers, json!({"sameRealm": same_realm, "redirect": account})))
 }

@@ -50,12 +50,12 @@ pub(crate) async fn registration_token(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let issuer = cx.origin.issuer(&cx.realm.realm);
     let reach = Reach { covers: false, is_management: false };
-    let mut shown = representation::client(&cx.realm, &view.client, &cx.authority, reach);
+    let mut shown = representation::client(&cx.realm, &view.client, &cx.actor, reach);
     shown.shift_remove("access");
     told("ClientRepresentation", || Value::Object(shown.clone()));
     let token = cx
         .core
-        .renew_registration_token(&cx.realm, &view, &issuer, Introduced::Authenticated, &cx.authority)
+        .renew_registration_token(&cx.realm, &view, &issuer, Introduced::Authenticated, &cx.actor)
         .await?;
     let place = shown.keys().position(|name| name == "redirectUris").unwrap_or(shown.len());
     shown.shift_insert(place, "registrationAccessToken".to_owned(), json!(token));

@@ -58,7 +58,7 @@ const MODULE: &str = "WAR MODULE NAME.war";
 /// `GET …`. A secret that opens more authority than the caller has is masked.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    let covers = cx.core.covers_client(&cx.realm, &client.client, &cx.authority).await?;
+    let covers = cx.core.has_all_permissions_of_client(&cx.realm, &client.client, &cx.actor).await?;
     let settings = settings(&cx.realm, &cx.origin, &client, covers);
     if let Some(format) = FORMATS.iter().find(|format| format.id == cx.parameter("providerId")) {
         return Ok(Reply::PlainText((format.write)(&settings)));

@@ -7,7 +7,6 @@
 
 mod admin_urls;
 mod attack_detection;
-mod audit;
 mod authentication;
 mod client_certificates;
 mod client_descriptions;

@@ -19,7 +19,7 @@ pub(crate) use invitations::{
     invite, invite_user, list as list_invitations, read as read_invitation, remove as remove_invitation,
     resend as resend_invitation,
 };
-use keyraft_core::{Error as CoreError, authority::Right, organizations};
+use keyraft_core::{Error as CoreError, actor::Permission, organizations};
 use keyraft_model::{Organization, OrganizationId, text};
 pub(crate) use members::{
     add as add_member, count as count_members, list as list_members, of_member, of_user, read as read_member,
@@ -84,7 +84,7 @@ fn listed<'a>(cx: &Context, organizations: impl IntoIterator<Item = &'a Organiza
 
 /// Those that the query means: by attributes, and by text in the name or a domain. Who may only query sees none.
 fn searched(cx: &Context) -> Vec<&Organization> {
-    if !cx.authority.has(Right::ViewOrganizations) {
+    if !cx.actor.has(Permission::ViewOrganizations) {
         return Vec::new();
     }
     let pairs = attributes(cx.query.filled("q").unwrap_or_default());
@@ -141,13 +141,13 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
         Err(Error::Body(Fault::Empty)) => return Err(Error::confused()),
         given => given?,
     };
-    cx.core.update_organization(&cx.realm, organization, &given, &cx.authority).await.map_err(refused)?;
+    cx.core.update_organization(&cx.realm, organization, &given, &cx.actor).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE organizations/{org-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
-    cx.core.delete_organization(&cx.realm, &organization.id, &cx.authority).await?;
+    cx.core.delete_organization(&cx.realm, &organization.id, &cx.actor).await?;
     Ok(Reply::Nothing)
 }

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    authority::Right,
+    actor::Permission,
     export::{self, Options, Secrets},
     import::partial::{Action, Done, IfExists},
 };
@@ -21,7 +21,7 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
     let is_on = |name: &str| cx.query.flag(name) == Some(true);
     let (clients, roles_and_groups) = (is_on("exportClients"), is_on("exportGroupsAndRoles"));
     if clients {
-        cx.require(Right::ViewClients)?;
+        cx.require(Permission::ViewClients)?;
     }
     let options = Options { users: false, clients, roles_and_groups, secrets: Secrets::Masked };
     let image = export::read_without_users(&cx.core.store, &cx.realm.realm.realm).await?;
@@ -38,7 +38,7 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
         Some("OVERWRITE") => IfExists::Overwrite,
         Some(_) => return Err(unreadable("unknown_error")),
     };
-    let imported = cx.core.import_partially(&cx.realm, &given, if_exists, &cx.authority).await;
+    let imported = cx.core.import_partially(&cx.realm, &given, if_exists, &cx.actor).await;
     let done = imported.map_err(refused)?;
     let count = |action: Action| done.iter().filter(|done| done.action == action).count();
     Ok(Reply::Json(json!({

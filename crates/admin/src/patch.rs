@@ -12,7 +12,7 @@ use crate::{
 /// The media type of RFC 7396. `application/json` is accepted too.
 pub(crate) const MEDIA_TYPE: &str = "application/merge-patch+json";
 
-/// The body as a patch of that class. The admin event records it with its `null` fields.
+/// The body as a patch of that class.
 ///
 /// # Errors
 /// 415; 400 with the fault.
@@ -26,13 +26,6 @@ pub(crate) fn read(cx: &Context, class: &str) -> Result<Object, Error> {
         }
         strip_lists(value);
     }
-    keyraft_core::audit::given(|| {
-        let mut kept = crate::audit::kept(&Value::Object(patch.clone()), class);
-        for (name, _) in patch.iter().filter(|(_, value)| value.is_null()) {
-            kept[name] = Value::Null;
-        }
-        kept
-    });
     Ok(patch)
 }
 

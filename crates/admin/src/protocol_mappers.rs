@@ -51,7 +51,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let given = cx.object("ProtocolMapperRepresentation")?;
     let mapper = new_mapper(&given)?;
     let id = mapper.id.clone();
-    cx.core.add_mappers(&cx.realm, &owner, &[mapper], &cx.authority).await?;
+    cx.core.add_mappers(&cx.realm, &owner, &[mapper], &cx.actor).await?;
     Ok(cx.created(&id))
 }
 
@@ -74,7 +74,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let owner = owner(&cx).await?;
     let listed = cx.list("ProtocolMapperRepresentation")?;
     let mappers: Result<Vec<_>, _> = listed.iter().filter_map(Value::as_object).map(new_mapper).collect();
-    cx.core.add_mappers(&cx.realm, &owner, &mappers?, &cx.authority).await.map_err(|error| match error {
+    cx.core.add_mappers(&cx.realm, &owner, &mappers?, &cx.actor).await.map_err(|error| match error {
         CoreError::Conflict { .. } => {
             let sentence = "Protocol mapper name must be unique per protocol".to_owned();
             Error::Described(StatusCode::CONFLICT, "conflict", sentence)
@@ -96,7 +96,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     if json::text(&given, "id") != Some(id) {
         return Err(Error::plain("The mapper's id does not match the path"));
     }
-    cx.core.update_mapper(&cx.realm, &owner, id, &given, &cx.authority).await?;
+    cx.core.update_mapper(&cx.realm, &owner, id, &given, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 

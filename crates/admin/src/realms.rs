@@ -4,7 +4,7 @@ mod list;
 
 use keyraft_core::{
     Error as CoreError,
-    authority::{MASTER, Right},
+    actor::{MASTER, Permission},
 };
 use serde_json::Value;
 
@@ -13,14 +13,14 @@ use crate::{context::Context, error::Error, json, nulls, reply::Reply, represent
 
 /// `POST /admin/realms`: a body that does not read has one sentence, whatever is wrong with it.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    if cx.asker.realm.realm.realm != MASTER || !cx.authority.may_create_realms() {
+    if cx.principal.realm.realm.realm != MASTER || !cx.actor.may_create_realms() {
         return Err(Error::forbidden());
     }
     cx.takes("application/json")?;
     let mut given = json::object(&cx.body, "RealmRepresentation")
         .map_err(|_| Error::message("unable to read contents from stream"))?;
     nulls::strip(&mut given);
-    let name = cx.core.create_realm(given, &cx.asker).await.map_err(|error| match error {
+    let name = cx.core.create_realm(given, &cx.principal).await.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
         CoreError::Invalid { rule, .. } => Error::message(rule),
         other => other.into(),
@@ -30,25 +30,25 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// `GET ~`: an outline for those who may not view the settings.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let whole = cx.authority.has(Right::ViewRealm);
+    let whole = cx.actor.has(Permission::ViewRealm);
     Ok(Reply::Json(if whole {
         representation::realm(&cx.realm)
     } else {
-        representation::realm_outline(&cx.realm.realm, &cx.authority)
+        representation::realm_outline(&cx.realm.realm, &cx.actor)
     }))
 }
 
 /// `PUT ~`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let given = cx.object("RealmRepresentation")?;
-    cx.core.update_realm(&cx.realm, &given, &cx.authority).await?;
+    cx.core.update_realm(&cx.realm, &given, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 
 /// `PATCH ~`.
 pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
     let patch = crate::patch::read(&cx, "RealmRepresentation")?;
-    cx.core.patch_realm(&cx.realm, &patch, &cx.authority).await?;
+    cx.core.patch_realm(&cx.realm, &patch, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 

@@ -18,7 +18,7 @@ use axum::{
 };
 use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_core::{
-    ClientView, Error as CoreError, authority::Authority, initial_access::Introduced, outbound::UrlSource,
+    ClientView, Error as CoreError, actor::Actor, initial_access::Introduced, outbound::UrlSource,
 };
 use keyraft_model::{Client, Event, ProtocolMapper, Rest};
 use keyraft_oidc::{Oidc, asked::Asked, bearer, client_auth};
@@ -242,7 +242,12 @@ impl Desk {
         };
         let made = oidc
             .core
-            .create_client(realm, &given.client, &Authority::default(), UrlSource::Registration)
+            .create_client(
+                realm,
+                &given.client,
+                &Actor::registrant(&self.asked.realm.realm.id),
+                UrlSource::Registration,
+            )
             .await;
         let made = match made {
             Ok(made) => made,
@@ -298,7 +303,7 @@ impl Desk {
             described::delete_omitted(&mut given.client);
         }
         self.check_result(&updater, Some(&client.client), &given.client)?;
-        let by = caller.authority();
+        let by = caller.actor(&self.asked.realm.realm.id);
         if self.words == Words::OpenIdConnect {
             oidc.core.replace_client_metadata(realm, &client, &given.client, &by).await.map_err(invalid)?;
             self.rescope(&client.client, &given.client).await?;
@@ -341,7 +346,7 @@ impl Desk {
         check_access(&self.oidc, &self.asked, Step::Delete, &client.client)?;
         self.oidc
             .core
-            .delete_client(&self.asked.realm, &client, &caller.authority())
+            .delete_client(&self.asked.realm, &client, &caller.actor(&self.asked.realm.realm.id))
             .await
             .map_err(invalid)?;
         self.told("CLIENT_DELETE", &client.client);
@@ -363,7 +368,7 @@ impl Desk {
     ) -> Result<(Arc<ClientView>, String), Error> {
         let view = self.again(client).await?;
         let (core, asked) = (&self.oidc.core, &self.asked);
-        let by = Authority::default();
+        let by = Actor::registrant(&self.asked.realm.realm.id);
         let token =
             core.renew_registration_token(&asked.realm, &view, &asked.issuer, introduced, &by).await?;
         Ok((self.again(client).await?, token))
@@ -376,8 +381,8 @@ impl Desk {
 
     /// Prevents privilege escalation: the secret grants the permissions of the client's service account.
     async fn may_read_secret(&self, caller: &Caller, client: &Client) -> Result<bool, Error> {
-        let Caller::Person(authority, _) = caller else { return Ok(true) };
-        Ok(self.oidc.core.covers_client(&self.asked.realm, client, authority).await?)
+        let Caller::Person(actor, _) = caller else { return Ok(true) };
+        Ok(self.oidc.core.has_all_permissions_of_client(&self.asked.realm, client, actor).await?)
     }
 
     async fn shown(&self, caller: &Caller, client: &ClientView, moment: Moment<'_>) -> Result<Value, Error> {
@@ -391,8 +396,8 @@ impl Desk {
             }
             return Ok(shown.into());
         }
-        let by = Authority::default();
-        let covers = self.oidc.core.covers_client(realm, &client.client, &by).await?;
+        let by = Actor::registrant(&self.asked.realm.realm.id);
+        let covers = self.oidc.core.has_all_permissions_of_client(realm, &client.client, &by).await?;
         let reach = Reach { covers, is_management: false };
         let mut shown = representation::client(realm, &client.client, &by, reach);
         shown.shift_remove("access");

@@ -105,7 +105,7 @@ pub(crate) async fn given(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
     let (held, container) = (held(&cx).await?, container(&cx).await?);
     let free = cx.realm.roles.of(container.as_ref()).filter(|role| !held.given.contains(&role.id));
-    let may = free.filter(|role| cx.authority.may_give(&cx.realm, &role.id));
+    let may = free.filter(|role| cx.actor.may_grant(&cx.realm, &role.id));
     Ok(Reply::Json(representation::roles(&cx.realm, may, true)))
 }
 
@@ -119,7 +119,7 @@ pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let (held, container) = (held(&cx).await?, container(&cx).await?);
     let roles = cx.listed_roles(container.as_ref())?;
-    cx.core.give_roles(&cx.realm, held.holder.list(), &roles, &cx.authority).await?;
+    cx.core.give_roles(&cx.realm, held.holder.list(), &roles, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 
@@ -133,7 +133,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     } else {
         cx.listed_roles(container.as_ref())?
     };
-    cx.core.take_roles(&cx.realm, held.holder.list(), &roles, &cx.authority).await?;
+    cx.core.take_roles(&cx.realm, held.holder.list(), &roles, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 

@@ -1,7 +1,7 @@
 //! Roles of a realm or a client, by name, and any role by id.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, authority::Right};
+use keyraft_core::{Error as CoreError, actor::Permission};
 use keyraft_model::{ClientUuid, Role, RoleId, text};
 use serde_json::{Value, json};
 
@@ -29,10 +29,10 @@ pub(crate) async fn found(cx: &Context, write: bool) -> Result<Role, Error> {
         let role = cx.realm.roles.find(&RoleId::from(cx.parameter("role-id")));
         let role = role.ok_or_else(|| Error::not_found("Could not find role with id"))?;
         cx.require(match (&role.client, write) {
-            (None, false) => Right::ViewRealm,
-            (None, true) => Right::ManageRealm,
-            (Some(_), false) => Right::ViewClients,
-            (Some(_), true) => Right::ManageClients,
+            (None, false) => Permission::ViewRealm,
+            (None, true) => Permission::ManageRealm,
+            (Some(_), false) => Permission::ViewClients,
+            (Some(_), true) => Permission::ManageClients,
         })?;
         if let Some(client) = role.client.as_ref().filter(|_| write)
             && cx.core.is_management(&cx.realm, client).await?
@@ -40,7 +40,7 @@ pub(crate) async fn found(cx: &Context, write: bool) -> Result<Role, Error> {
             return Err(Error::forbidden());
         }
         if role.client.is_some() {
-            keyraft_core::audit::about(Some("CLIENT_ROLE"));
+            crate::context::audit::about(Some("CLIENT_ROLE"));
         }
         return Ok(role.clone());
     }
@@ -71,7 +71,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let container = container(&cx).await?;
     let given = cx.object("RoleRepresentation")?;
-    let made = cx.core.create_role(&cx.realm, container.as_ref(), &given, &cx.authority).await;
+    let made = cx.core.create_role(&cx.realm, container.as_ref(), &given, &cx.actor).await;
     let role = made.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "name" && rule == "role has no name" => {
             Error::plain(rule)
@@ -94,7 +94,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let given = cx.object("RoleRepresentation")?;
     let role = found(&cx, true).await?;
-    cx.core.update_role(&cx.realm, &role, &given, &cx.authority).await.map_err(|error| match error {
+    cx.core.update_role(&cx.realm, &role, &given, &cx.actor).await.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
         other => other.into(),
     })?;
@@ -108,7 +108,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
         let shown = || json!({"id": role.id.as_str(), "name": role.name, "description": role.description});
         told("RoleRepresentation", shown);
     }
-    cx.core.delete_role(&cx.realm, &role, &cx.authority).await?;
+    cx.core.delete_role(&cx.realm, &role, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 

@@ -19,7 +19,7 @@ mod users;
 
 use std::{collections::HashMap, future::Future, pin::Pin, sync::LazyLock};
 
-use keyraft_core::authority::Right;
+use keyraft_core::actor::Permission;
 
 use crate::{context::Context, error::Error, reply::Reply};
 
@@ -33,7 +33,7 @@ pub(crate) struct Route {
     /// The path; `~` stands for `/admin/realms/{realm}`, `{name*}` for one or more segments.
     pub(crate) path: &'static str,
     /// What the caller must have.
-    pub(crate) right: Right,
+    pub(crate) permission: Permission,
     /// What answers; `None`: not built.
     pub(crate) operation: Option<Operation>,
     /// The module of what answers.
@@ -61,13 +61,13 @@ impl Route {
 const REFUSING: [&str; 3] =
     ["~/testLDAPConnection", "~/user-storage/{id}/sync", "~/user-storage/{parentId}/mappers/{id}/sync"];
 
-/// Writes rows: `METHOD "path" Right => module::function;`, without the arrow for one that is not built.
+/// Writes rows: `METHOD "path" Permission => module::function;`, without the arrow for one that is not built.
 macro_rules! routes {
-    ($($method:ident $path:literal $right:ident $(=> $module:ident :: $function:ident)?;)*) => {
+    ($($method:ident $path:literal $permission:ident $(=> $module:ident :: $function:ident)?;)*) => {
         pub(super) static ROUTES: &[Route] = &[$(Route {
             method: stringify!($method),
             path: $path,
-            right: keyraft_core::authority::Right::$right,
+            permission: keyraft_core::actor::Permission::$permission,
             operation: routes!(@ $($module $function)?),
             module: concat!($(stringify!($module))?),
         }),*];

@@ -81,7 +81,7 @@ pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
     // A client's tokens carry its own roles, whatever is mapped.
     let free = cx.realm.roles.of(container.as_ref()).filter(|_| !mapped.is_of(container.as_ref()));
     let free =
-        free.filter(|role| !mapped.roles.contains(&role.id) && cx.authority.may_give(&cx.realm, &role.id));
+        free.filter(|role| !mapped.roles.contains(&role.id) && cx.actor.may_grant(&cx.realm, &role.id));
     Ok(Reply::Json(representation::roles(&cx.realm, free, true)))
 }
 
@@ -105,7 +105,7 @@ pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
     let roles = listed(&cx, container.as_ref())?;
-    cx.core.give_roles(&cx.realm, mapped.owner.list(), &roles, &cx.authority).await?;
+    cx.core.give_roles(&cx.realm, mapped.owner.list(), &roles, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 
@@ -119,7 +119,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     } else {
         listed(&cx, container.as_ref())?
     };
-    cx.core.take_roles(&cx.realm, mapped.owner.list(), &roles, &cx.authority).await?;
+    cx.core.take_roles(&cx.realm, mapped.owner.list(), &roles, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 

@@ -3,7 +3,7 @@
 mod features;
 mod providers;
 
-use keyraft_core::{authority::Right, mappers::TYPES, policies::password};
+use keyraft_core::{actor::Permission, mappers::TYPES, policies::password};
 use keyraft_crypto::keys::Algorithm;
 use serde_json::{Map, Value, json};
 
@@ -58,11 +58,11 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// Whether the caller is an administrator of anything, and whether he manages his realm.
 async fn reach(cx: &Context) -> Result<(bool, bool), Error> {
-    let manages = cx.authority.has(Right::ManageRealm);
-    if cx.authority.has(Right::AnyAdmin) || cx.authority.may_create_realms() {
+    let manages = cx.actor.has(Permission::ManageRealm);
+    if cx.actor.has(Permission::AnyAdmin) || cx.actor.may_create_realms() {
         return Ok((true, manages));
     }
-    Ok((cx.core.permissions(&cx.asker).await?.allows_anywhere(Right::AnyAdmin), false))
+    Ok((cx.core.privileges(&cx.principal).await?.allows_anywhere(Permission::AnyAdmin), false))
 }
 
 fn system(now_ms: i64) -> Value {

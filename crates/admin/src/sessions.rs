@@ -30,7 +30,7 @@ pub(crate) async fn logout_all(cx: Context) -> Result<Reply, Error> {
     told("*", || json!({}));
     let now = cx.core.sessions.view().await?.now();
     let not_before = json!({ "notBefore": now.secs() }).as_object().cloned().unwrap_or_default();
-    cx.core.update_realm(&cx.realm, &not_before, &cx.authority).await?;
+    cx.core.update_realm(&cx.realm, &not_before, &cx.actor).await?;
     let clients = cx.core.list_clients(&cx.realm, None, 0, None).await?;
     cx.core.log_out_realm(&cx.realm.realm.id, &clients).await?;
     Ok(Reply::Json(tell(&cx, &clients, |_| Word::Logout(now.secs())).await?))

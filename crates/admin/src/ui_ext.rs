@@ -3,7 +3,7 @@
 mod roles;
 mod sessions;
 
-use keyraft_core::{attempts, authority::Right};
+use keyraft_core::{actor::Permission, attempts};
 use keyraft_model::{Client, Flow};
 pub(crate) use roles::{available, delete, effective, mappings};
 use serde_json::{Value, json};
@@ -29,10 +29,10 @@ pub(crate) async fn realm_names(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let search = cx.query.filled("search").map(str::to_lowercase);
     let mut shown = Vec::new();
-    let permissions = cx.core.permissions(&cx.asker).await?;
+    let permissions = cx.core.privileges(&cx.principal).await?;
     for realm in cx.core.list_realm_summaries().await? {
         let fits = search.as_ref().is_none_or(|search| realm.realm.to_lowercase().contains(search));
-        if fits && permissions.allows(&realm.id, Right::AnyAdmin) {
+        if fits && permissions.allows(&realm.id, Permission::AnyAdmin) {
             let mut row = json!({"name": realm.realm});
             if let Some(title) = &realm.display_name {
                 row["displayName"] = json!(title);

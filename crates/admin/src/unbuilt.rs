@@ -24,7 +24,7 @@ pub(crate) async fn feature_off(cx: Context) -> Result<Reply, Error> {
 
 /// Authorization settings of a client: 404 where it has none, 501 where it would have some.
 pub(crate) async fn authorization(context: Context) -> Result<Reply, Error> {
-    let right = keyraft_core::authority::Right::ViewAuthorization;
+    let right = keyraft_core::actor::Permission::ViewAuthorization;
     let client = context.client().await?;
     if client.client.authorization_services_enabled != Some(true) {
         return Err(Error::no_path());

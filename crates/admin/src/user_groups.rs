@@ -1,6 +1,6 @@
 //! `users/{id}/groups`.
 
-use keyraft_core::{UserRecord, audit};
+use keyraft_core::UserRecord;
 use keyraft_model::{Group, GroupId};
 use serde_json::{Value, json};
 
@@ -50,8 +50,8 @@ async fn tell(cx: &Context, record: &UserRecord, group: &Group) -> Result<(), Er
     let names = client_ids(cx, &[group]).await?;
     let shape = GroupShape { full: Some(&names), counted: false, access: None };
     told("GroupRepresentation", || representation::group(&cx.realm, group, shape, vec![]));
-    audit::detail("email", record.user.email.as_deref().unwrap_or_default());
-    audit::detail("username", &record.user.username);
+    crate::context::audit::detail("email", record.user.email.as_deref().unwrap_or_default());
+    crate::context::audit::detail("username", &record.user.username);
     Ok(())
 }
 
@@ -60,7 +60,7 @@ pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let group = cx.group_named("groupId", "Group not found")?;
     tell(&cx, &record, group).await?;
-    cx.core.join_group(&cx.realm, &record.user.id, &group.id, &cx.authority).await?;
+    cx.core.join_group(&cx.realm, &record.user.id, &group.id, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 
@@ -69,6 +69,6 @@ pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let group = cx.group_named("groupId", "Group not found")?;
     tell(&cx, &record, group).await?;
-    cx.core.leave_group(&cx.realm, &record.user.id, &group.id, &cx.authority).await?;
+    cx.core.leave_group(&cx.realm, &record.user.id, &group.id, &cx.actor).await?;
     Ok(Reply::Nothing)
 }

@@ -1,7 +1,7 @@
 //! `users`: searching, creating, reading, changing and deleting.
 
 use keyraft_core::{
-    authority::Right,
+    actor::Permission,
     brokers, links,
     user_profile::Editor,
     users::{
@@ -26,7 +26,7 @@ use crate::{
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let query = query(&cx.query)?;
-    let Some(query) = query.filter(|_| cx.authority.has(Right::ViewUsers)) else {
+    let Some(query) = query.filter(|_| cx.actor.has(Permission::ViewUsers)) else {
         return Ok(Reply::Json(json!([])));
     };
     let users = matching(&cx, &query, page).await?;
@@ -51,7 +51,7 @@ async fn matching(cx: &Context, query: &UserQuery, page: Page) -> Result<Vec<Use
 /// `GET users/count`: a bare number.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let query = query(&cx.query)?;
-    let Some(query) = query.filter(|_| cx.authority.has(Right::ViewUsers)) else {
+    let Some(query) = query.filter(|_| cx.actor.has(Permission::ViewUsers)) else {
         return Ok(Reply::Json(json!(0)));
     };
     let count = match looked_up(&cx).await? {
@@ -69,7 +69,11 @@ pub(crate) async fn listed(cx: &Context, users: &[User], access: bool) -> Result
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
         let mut user = representation::user(&cx.realm, user, totp);
         if access {
-            representation::put(&mut user, "access", json!({"manage": cx.authority.has(Right::ManageUsers)}));
+            representation::put(
+                &mut user,
+                "access",
+                json!({"manage": cx.actor.has(Permission::ManageUsers)}),
+            );
         }
         Value::Object(user)
     });
@@ -183,7 +187,7 @@ fn token<'a>(text: &'a str, ends: &[char]) -> (String, &'a str) {
 /// `POST users`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let given = cx.object("UserRepresentation")?;
-    let user = cx.core.create_user(&cx.realm, &given, &cx.authority, &cx.ip()).await?;
+    let user = cx.core.create_user(&cx.realm, &given, &cx.actor, &cx.ip()).await?;
     Ok(cx.created(user.id.as_str()))
 }
 
@@ -203,7 +207,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
         let editable = cx.realm.realm.edit_username_allowed;
         representation::put(&mut shown, "userProfileMetadata", profile.metadata(Editor::Admin, editable));
     }
-    representation::put(&mut shown, "access", representation::access(&cx.authority));
+    representation::put(&mut shown, "access", representation::access(&cx.actor));
     crate::user_sessions::with_last_sign_in(&cx, shown.into()).await
 }
 
@@ -213,7 +217,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let given = cx.object("UserRepresentation");
     let given = given.map_err(|error| error.of_nothing(|| Error::message("Could not update user!")))?;
     check_credentials(&record.user, &given)?;
-    cx.core.update_user(&cx.realm, &record, &given, &cx.authority, &cx.ip()).await?;
+    cx.core.update_user(&cx.realm, &record, &given, &cx.actor, &cx.ip()).await?;
     Ok(Reply::Nothing)
 }
 
@@ -222,7 +226,7 @@ pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let patch = crate::patch::read(&cx, "UserRepresentation")?;
     check_credentials(&record.user, &patch)?;
-    cx.core.patch_user(&cx.realm, &record, &patch, &cx.authority, &cx.ip()).await?;
+    cx.core.patch_user(&cx.realm, &record, &patch, &cx.actor, &cx.ip()).await?;
     Ok(Reply::Nothing)
 }
 
@@ -237,7 +241,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let user = &record.user;
     told("UserRepresentation", || json!({"id": user.id.as_str(), "username": user.username}));
-    cx.core.delete_user(&cx.realm, &record.user.id, &cx.authority).await?;
+    cx.core.delete_user(&cx.realm, &record.user.id, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 

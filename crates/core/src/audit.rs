@@ -1,203 +1,179 @@
-//! What administrators change, written by the transaction that makes the change.
+//! Writes admin events in the transaction that makes the change.
 //!
-//! Whoever lets an administrator's request in opens an [`Audit`] around its operation. Operations of this room know
-//! nothing of it: [`Core::write`](crate::Core) writes the event into the first transaction that they commit, so that
-//! there is no change without its event, and no event without its change. What changes no row is told of afterwards.
+//! An operation describes its event with [`Actor::audit`] and passes it to `Core::write_audited`, so that no change is
+//! stored without its event, and no event without its change. An operation that changes no row calls `Core::write_audit` after
+//! it has succeeded.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+mod representation;
 
-use keyraft_model::{AdminEvent, Attributes};
+use std::{
+    fmt::Display,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use keyraft_model::{AdminEvent, Attributes, Operation, Realm, ResourceType, Rest};
 use keyraft_store::{Error as StoreError, Tx, admin_events};
 use serde_json::Value;
 
-use crate::{Core, Error};
+use crate::{Core, Error, RealmView, actor::Actor, input::Input};
 
-tokio::task_local! {
-    static AUDIT: Arc<Audit>;
-}
-
-/// The events of one operation.
-#[derive(Debug)]
-pub struct Audit {
-    /// Whether what was sent is kept as well.
-    details: bool,
-    /// Whether the path ends with the id of what was made.
-    names_made: bool,
-    /// Where the id of what was made stands in what is kept of the body.
-    shows_made: Option<Place>,
-    state: Mutex<State>,
-}
-
-#[derive(Debug)]
-struct State {
+/// The admin events of one operation. It is empty if the realm stores none, or if the actor causes none.
+#[derive(Debug, Default)]
+#[must_use = "an audit does nothing until it is written"]
+pub(crate) struct Audit {
     events: Vec<AdminEvent>,
-    given: Option<Value>,
-    made: Option<String>,
-    named: Option<String>,
-    is_written: bool,
+    /// Whether the realm stores representations.
+    with_representation: bool,
+    is_written: AtomicBool,
 }
 
-/// How an operation's event is put together.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Shape {
-    /// Whether what was sent is kept as well.
-    pub details: bool,
-    /// Whether the path ends with the id of what was made.
-    pub names_made: bool,
-    /// Where the id of what was made stands in what is kept of the body, if it does.
-    pub shows_made: Option<Place>,
-}
-
-/// A place among the members of an object.
+/// The position of a generated `id` among the fields of a recorded representation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
-    /// Before the others.
+pub(crate) enum IdPosition {
     First,
-    /// Behind the others.
     Last,
 }
 
+/// A realm's settings for admin events.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AuditSettings {
+    /// `adminEventsEnabled`.
+    pub(crate) enabled: bool,
+    /// `adminEventsDetailsEnabled`.
+    pub(crate) with_representation: bool,
+}
+
+impl AuditSettings {
+    pub(crate) fn of(realm: &Realm) -> Self {
+        let is_on = |name| realm.rest.get(name).and_then(Value::as_bool) == Some(true);
+        Self { enabled: is_on("adminEventsEnabled"), with_representation: is_on("adminEventsDetailsEnabled") }
+    }
+}
+
+impl Actor {
+    /// Starts the admin event of an operation. `path` is its path in the admin API, below the realm.
+    pub(crate) fn audit(
+        &self,
+        realm: &RealmView,
+        operation: Operation,
+        resource: ResourceType,
+        path: impl Display,
+    ) -> Audit {
+        self.audit_with(AuditSettings::of(&realm.realm), realm, operation, resource, path)
+    }
+
+    /// Like [`Self::audit`], for an operation that changes the settings themselves.
+    pub(crate) fn audit_with(
+        &self,
+        settings: AuditSettings,
+        realm: &RealmView,
+        operation: Operation,
+        resource: ResourceType,
+        path: impl Display,
+    ) -> Audit {
+        let forced = std::env::var_os("TMP_EVENT_LOG").is_some(); // TMP
+        let settings =
+            if forced { AuditSettings { enabled: true, with_representation: true } } else { settings }; // TMP
+        let Some(auth_details) = self.auth_details().filter(|_| settings.enabled) else {
+            return Audit::default();
+        };
+        let own = path.to_string(); // TMP
+        let path = self.request().resource_path.clone().unwrap_or_else(|| path.to_string());
+        let path = if forced { own } else { path }; // TMP
+        let event = AdminEvent {
+            id: keyraft_crypto::random::uuid(),
+            realm_id: realm.realm.id.clone(),
+            auth_details,
+            operation_type: operation.to_string(),
+            resource_type: resource.to_string(),
+            resource_path: Some(path).filter(|path| !path.is_empty()),
+            ..AdminEvent::default()
+        };
+        Audit { events: vec![event], with_representation: settings.with_representation, ..Audit::default() }
+    }
+}
+
 impl Audit {
-    /// Around an operation that this event tells of.
-    pub fn new(event: AdminEvent, shape: Shape) -> Arc<Self> {
-        let state = State { events: vec![event], given: None, made: None, named: None, is_written: false };
-        Arc::new(Self {
-            details: shape.details,
-            names_made: shape.names_made,
-            shows_made: shape.shows_made,
-            state: Mutex::new(state),
+    /// Appends the id or name of the created resource to the path.
+    pub(crate) fn created(mut self, id: impl Display) -> Self {
+        if let Some(path) = self.events.first_mut().and_then(|event| event.resource_path.as_mut()) {
+            *path = format!("{path}/{id}");
+        }
+        self
+    }
+
+    /// Records the operation's input, without its secrets.
+    pub(crate) fn input<I: Input>(self, input: &I) -> Self {
+        self.representation(I::CLASS, || input.to_object().into())
+    }
+
+    /// Records the input, with the id of the created resource.
+    pub(crate) fn input_with_id<I: Input>(self, input: &I, id: impl Display, position: IdPosition) -> Self {
+        self.verbatim(|| {
+            let mut recorded = representation::sanitize(&input.to_object().into(), I::CLASS);
+            if let Value::Object(fields) = &mut recorded {
+                fields.shift_remove("id");
+                let index = if position == IdPosition::First { 0 } else { fields.len() };
+                fields.shift_insert(index, "id".to_owned(), id.to_string().into());
+            }
+            recorded
         })
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Records a JSON Merge Patch without its secrets. Its `null` fields are kept.
+    pub(crate) fn patch(self, class: &str, patch: &Rest) -> Self {
+        self.verbatim(|| {
+            let mut recorded = representation::sanitize(&patch.clone().into(), class);
+            for (name, _) in patch.iter().filter(|(_, value)| value.is_null()) {
+                recorded[name] = Value::Null;
+            }
+            recorded
+        })
     }
 
-    /// The events as they are now; empty once they are written.
-    fn due(&self) -> Vec<AdminEvent> {
-        let state = self.state();
-        if state.is_written {
-            return Vec::new();
-        }
-        let mut events = state.events.clone();
-        let Some(first) = events.first_mut() else { return events };
-        let mut given = state.given.clone();
-        if let (Some(path), Some(name), true) =
-            (&mut first.resource_path, state.named.as_ref().or(state.made.as_ref()), self.names_made)
-        {
-            *path = format!("{path}/{name}");
-        }
-        if let (Some(Value::Object(members)), Some(id), Some(place)) =
-            (&mut given, &state.made, self.shows_made)
-        {
-            members.shift_remove("id");
-            let place = if place == Place::First { 0 } else { members.len() };
-            members.shift_insert(place, "id".to_owned(), id.as_str().into());
-        }
-        if let Some(given) = given.filter(|_| self.details) {
-            first.representation = Some(given.to_string());
-        }
-        events
+    /// Records a value without its secrets. `shape` is a class or type of `json/shapes.txt`.
+    pub(crate) fn representation(self, shape: &str, value: impl FnOnce() -> Value) -> Self {
+        self.verbatim(|| representation::sanitize(&value(), shape))
     }
 
-    async fn write(&self, tx: &Tx) -> Result<(), StoreError> {
-        for event in &self.due() {
-            admin_events::insert(tx, event).await?;
+    /// Records a value as it is. It must contain no secret.
+    pub(crate) fn verbatim(mut self, value: impl FnOnce() -> Value) -> Self {
+        if let Some(event) = self.events.first_mut().filter(|_| self.with_representation) {
+            event.representation = Some(value().to_string());
         }
-        Ok(())
+        self
     }
 
-    fn written(&self) {
-        self.state().is_written = true;
-    }
-
-    /// Writes what the operation did not: it changed no row.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn finish(&self, core: &Core) -> Result<(), Error> {
-        if self.due().is_empty() {
-            return Ok(());
-        }
-        core.store.write(async |tx| self.write(&tx).await).await?;
-        self.written();
-        Ok(())
-    }
-}
-
-fn current<T>(then: impl FnOnce(&Arc<Audit>) -> T) -> Option<T> {
-    AUDIT.try_with(then).ok()
-}
-
-/// Does an operation whose changes are told of.
-pub async fn around<F: Future>(audit: Arc<Audit>, operation: F) -> F::Output {
-    AUDIT.scope(audit, operation).await
-}
-
-/// Says what was sent, without its secrets.
-pub fn given(value: impl FnOnce() -> Value) {
-    current(|audit| {
-        if audit.details {
-            audit.state().given = Some(value());
-        }
-    });
-}
-
-/// Says the id of what is made.
-pub fn made(id: &str) {
-    current(|audit| audit.state().made = Some(id.to_owned()));
-}
-
-/// Says by which name a path leads to what is made, where that is not its id.
-pub fn named(name: &str) {
-    current(|audit| audit.state().named = Some(name.to_owned()));
-}
-
-/// Says more about the event.
-pub fn detail(name: &str, value: &str) {
-    current(|audit| {
-        if let Some(event) = audit.state().events.first_mut() {
+    /// Adds an entry to the event's `details`.
+    pub(crate) fn detail(mut self, name: &str, value: &str) -> Self {
+        if let Some(event) = self.events.first_mut() {
             event.details.insert(name.to_owned(), value.to_owned());
         }
-    });
-}
+        self
+    }
 
-/// Changes what kind of thing the event is about, or leaves it out: `None`.
-pub fn about(resource: Option<&str>) {
-    current(|audit| {
-        let mut state = audit.state();
-        match resource {
-            None => state.events.clear(),
-            Some(resource) => {
-                if let Some(event) = state.events.first_mut() {
-                    resource.clone_into(&mut event.resource_type);
-                }
-            }
-        }
-    });
-}
-
-/// Says that several things were done instead: each with operation, path and what is kept of it.
-pub fn several(done: impl IntoIterator<Item = (&'static str, String, Value)>) {
-    current(|audit| {
-        let mut state = audit.state();
-        let Some(first) = state.events.first().cloned() else { return };
-        let event = |(operation, path, given): (&str, String, Value)| AdminEvent {
+    /// Replaces the event by one for each change: its operation type, path and representation.
+    pub(crate) fn for_each(mut self, changes: impl IntoIterator<Item = (Operation, String, Value)>) -> Self {
+        let Some(template) = self.events.pop() else { return self };
+        let event = |(operation, path, representation): (Operation, String, Value)| AdminEvent {
             id: keyraft_crypto::random::uuid(),
-            operation_type: operation.to_owned(),
+            operation_type: operation.to_string(),
             resource_path: Some(path),
-            representation: audit.details.then(|| given.to_string()),
+            representation: self.with_representation.then(|| representation.to_string()),
             details: Attributes::default(),
-            ..first.clone()
+            ..template.clone()
         };
-        state.events = done.into_iter().map(event).collect();
-        state.given = None;
-    });
+        self.events = changes.into_iter().map(event).collect();
+        self
+    }
+
+    fn is_pending(&self) -> bool {
+        !self.events.is_empty() && !self.is_written.load(Ordering::Relaxed)
+    }
 }
 
 impl Core {
-    /// Runs a transaction as [`keyraft_store::Db::write`] does, and with it writes the event of the operation that it
-    /// belongs to.
+    /// Runs a transaction without an admin event, for changes that no administrator makes.
     pub(crate) async fn write<T, E, F, R>(&self, body: F) -> Result<T, E>
     where
         F: Fn(Tx) -> R + Send + Sync,
@@ -205,21 +181,57 @@ impl Core {
         T: Send + 'static,
         E: From<StoreError> + Send + 'static,
     {
-        let audit = current(Arc::clone);
-        let with_event = |tx: Tx| {
-            let (work, audit) = (body(tx.clone()), audit.as_deref());
+        self.store.write(body).await
+    }
+
+    /// Runs a transaction that also writes the events of `audit`.
+    ///
+    /// An operation with several transactions passes the same audit to each: the first that commits writes the events.
+    pub(crate) async fn write_audited<T, E, F, R>(&self, audit: &Audit, body: F) -> Result<T, Error>
+    where
+        F: Fn(Tx) -> R + Send + Sync,
+        R: Future<Output = Result<T, E>> + Send,
+        T: Send + 'static,
+        E: From<StoreError> + Into<Error> + Send + 'static,
+    {
+        let mut events = Vec::new();
+        if audit.is_pending() {
+            let time = self.sessions.view().await?.now();
+            events.extend(audit.events.iter().map(|event| AdminEvent { time, ..event.clone() }));
+        }
+        let with_events = |tx: Tx| {
+            let (work, events) = (body(tx.clone()), &events);
             async move {
                 let value = work.await?;
-                if let Some(audit) = audit {
-                    audit.write(&tx).await?;
+                for event in events {
+                    admin_events::insert(&tx, event).await?;
                 }
-                Ok(value)
+                Ok::<_, E>(value)
             }
         };
-        let done = self.store.write(with_event).await;
-        if let (Ok(_), Some(audit)) = (&done, &audit) {
-            audit.written();
+        let value = self.store.write(with_events).await.map_err(Into::into)?;
+        tmp_log(&events); // TMP
+        audit.is_written.store(true, Ordering::Relaxed);
+        Ok(value)
+    }
+
+    /// Writes the events of an operation that changed no row. Does nothing if they are written already.
+    pub(crate) async fn write_audit(&self, audit: &Audit) -> Result<(), Error> {
+        if !audit.is_pending() {
+            return Ok(());
         }
-        done
+        self.write_audited(audit, async |_| Ok::<_, Error>(())).await
     }
 }
+
+// TMP-BEGIN
+#[expect(clippy::unwrap_used, reason = "temporary")]
+fn tmp_log(events: &[AdminEvent]) {
+    use std::io::Write;
+    let Ok(path) = std::env::var("TMP_EVENT_LOG") else { return };
+    let mut f = std::fs::OpenOptions::new().create(true).append(true).open(path).unwrap();
+    for e in events {
+        f.write_all(format!("{}\n", serde_json::to_string(e).unwrap()).as_bytes()).unwrap();
+    }
+}
+// TMP-END

@@ -17,7 +17,7 @@ pub use self::{
     providers::{MapperType, Provider, mapper_type, mapper_types, provider, providers},
 };
 use crate::{
-    Core, Error, RealmView, audit, organizations,
+    Core, Error, RealmView, organizations,
     overlay::{invalid, text},
     realms::MASKED,
 };
@@ -268,8 +268,8 @@ impl Core {
         if find(&view.realm, name).is_some() {
             return Err(Error::Conflict { what: "identity provider", name: name.to_owned() });
         }
-        audit::named(name);
-        self.change_realm(view, |realm| {
+        // TODO-AUDIT audit::named(name);
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             if find(realm, name).is_some() {
                 return Err(Error::Conflict { what: "identity provider", name: name.to_owned() });
             }
@@ -298,7 +298,7 @@ impl Core {
         {
             return Err(invalid("config", "Domain does not match any domain from the organization"));
         }
-        self.change_realm(view, |realm| {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             let is_it = |broker: &&mut Value| broker["alias"] == name;
             let found = list_mut(realm, INSTANCES)?.iter_mut().find(is_it);
             let found = found.ok_or(Error::NotFound("identity provider"))?;
@@ -319,7 +319,7 @@ impl Core {
         find(&view.realm, name).ok_or(Error::NotFound("identity provider"))?;
         // Links go first: after a failure, none may be left for a later provider with the same alias.
         self.unlink_all(view, name).await?;
-        self.change_realm(view, |realm| {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             list_mut(realm, INSTANCES)?.retain(|broker| broker["alias"] != name);
             list_mut(realm, mappers::MAPPERS)?.retain(|mapper| mapper["identityProviderAlias"] != name);
             Ok(())

@@ -4,7 +4,7 @@ use keyraft_model::{ClientScope, Rest, ScopeId};
 use keyraft_store::client_scopes;
 
 use crate::{
-    Core, Error, RealmView, audit,
+    Core, Error, RealmView,
     mappers::first_mappers_of,
     overlay::{fits, invalid, merge_texts, text},
     roles::taken,
@@ -37,7 +37,7 @@ impl Core {
         if let Some(attributes) = given.get("attributes").and_then(|value| value.as_object()) {
             merge_texts(&mut scope.attributes, attributes);
         }
-        audit::made(scope.id.as_str());
+        // TODO-AUDIT audit::made(scope.id.as_str());
         let (of, stored) = (&realm.realm.id, &scope);
         let inserted = self.write(async |tx| client_scopes::insert(&tx, of, stored).await).await;
         inserted.map_err(|error| taken(error, "client scope", name))?;

@@ -19,8 +19,8 @@ pub(crate) use rules::check_imported_urls;
 pub use set_up::{KEY_LIFETIME, new_key};
 
 use crate::{
-    ClientView, Core, Error, RealmView, audit,
-    authority::{Authority, REALM_MANAGEMENT},
+    ClientView, Core, Error, RealmView,
+    actor::{Actor, REALM_MANAGEMENT},
     mappers::{first_mappers_of, mappers_of},
     outbound::UrlSource,
     overlay::{fits, flag, invalid, merge_attributes, overlay, text, texts},
@@ -105,7 +105,7 @@ impl Core {
         &self,
         realm: &RealmView,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
         source: UrlSource,
     ) -> Result<Client, Error> {
         let now = self.sessions.view().await?.now();
@@ -116,12 +116,12 @@ impl Core {
         check_in(realm, &client)?;
         self.check_sector(&client, &client.protocol_mappers).await?;
         for mapper in &client.protocol_mappers {
-            self.may_map(realm, mapper, by).await?;
+            self.may_map(realm, mapper, actor).await?;
         }
         if self.client(realm, &client.client_id).await?.is_some() {
             return Err(Error::Conflict { what: "client", name: client.client_id });
         }
-        audit::made(client.id.as_str());
+        // TODO-AUDIT audit::made(client.id.as_str());
         let (of, client_ref) = (&realm.realm.id, &client);
         let default_role = &realm.realm.default_role;
         let written = self
@@ -147,10 +147,10 @@ impl Core {
         realm: &RealmView,
         view: &ClientView,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let change = |stored: &Client, now: UnixMs| changed_client(realm, stored, given, now);
-        self.update_client_with(realm, view, given.contains_key("protocolMappers"), &change, by).await
+        self.update_client_with(realm, view, given.contains_key("protocolMappers"), &change, actor).await
     }
 
     /// As [`Core::update_client`], but an omitted name or base URL is deleted (RFC 7592 section 2.2).
@@ -162,12 +162,12 @@ impl Core {
         realm: &RealmView,
         view: &ClientView,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let change = |stored: &Client, now: UnixMs| {
             changed_client(realm, &Client { name: None, base_url: None, ..stored.clone() }, given, now)
         };
-        self.update_client_with(realm, view, given.contains_key("protocolMappers"), &change, by).await
+        self.update_client_with(realm, view, given.contains_key("protocolMappers"), &change, actor).await
     }
 
     /// Validates and stores the client that `change` makes of the stored one.
@@ -177,13 +177,13 @@ impl Core {
         view: &ClientView,
         sets_mappers: bool,
         change: &(dyn Fn(&Client, UnixMs) -> Result<Client, Error> + Sync),
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let current = &view.client;
         if self.is_management(realm, &current.id).await? {
             return Err(Error::Denied("authority over a realm is made of this client's roles"));
         }
-        self.may_change(realm, current, by).await?;
+        self.may_change(realm, current, actor).await?;
         let now = self.sessions.view().await?.now();
         let changed = change(current, now)?;
         check_in(realm, &changed)?;
@@ -194,7 +194,7 @@ impl Core {
                 crate::mappers::bounds::excess(mapper).is_some() && current.protocol_mappers.contains(mapper)
             };
             for mapper in changed.protocol_mappers.iter().filter(|mapper| !is_idle(*mapper)) {
-                self.may_map(realm, mapper, by).await?;
+                self.may_map(realm, mapper, actor).await?;
             }
         }
         let (of, id) = (&realm.realm.id, &current.id);
@@ -238,7 +238,7 @@ impl Core {
         &self,
         realm: &RealmView,
         view: &ClientView,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         if self.is_management(realm, &view.client.id).await? {
             return Err(Error::Denied("authority over a realm is made of this client's roles"));
@@ -246,14 +246,19 @@ impl Core {
         if is_built_in(&view.client.client_id) {
             return Err(invalid("clientId", "Could not delete client"));
         }
-        self.may_change(realm, &view.client, by).await?;
+        self.may_change(realm, &view.client, actor).await?;
         // Holders of its composite roles would lose permissions, and could then be taken over.
-        if !by.covers(realm, realm.roles.of(Some(&view.client.id)).map(|role| &role.id)) {
+        if !actor.has_all_permissions_of(realm, realm.roles.of(Some(&view.client.id)).map(|role| &role.id)) {
             return Err(Error::Denied("a role of the client carries more authority than the caller has"));
         }
         let (of, id) = (&realm.realm.id, &view.client.id);
         let was_there = self
-            .delete_in_batches(of, Owner::Client(id), async |tx| clients::delete(&tx, of, id).await)
+            .delete_in_batches(
+                &crate::audit::Audit::default(), /* TODO-AUDIT */
+                of,
+                Owner::Client(id),
+                async |tx| clients::delete(&tx, of, id).await,
+            )
             .await?;
         if !was_there {
             return Err(Error::NotFound("client"));
@@ -274,9 +279,9 @@ impl Core {
         &self,
         realm: &RealmView,
         view: &ClientView,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<String, Error> {
-        self.may_change(realm, &view.client, by).await?;
+        self.may_change(realm, &view.client, actor).await?;
         let (secret, now) = (random::alphanumeric(SECRET_LENGTH), self.sessions.view().await?.now());
         self.change_client(realm, &view.client.id, |client| {
             client.secret = Some(secret.clone());
@@ -353,18 +358,18 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn covers_client(
+    pub async fn has_all_permissions_of_client(
         &self,
         realm: &RealmView,
         client: &Client,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<bool, Error> {
         let account = self.service_account(realm, &client.id).await?;
-        Ok(account.is_none_or(|account| by.covers_user(realm, &account)))
+        Ok(account.is_none_or(|account| actor.has_all_permissions_of_user(realm, &account)))
     }
 
-    async fn may_change(&self, realm: &RealmView, client: &Client, by: &Authority) -> Result<(), Error> {
-        if self.covers_client(realm, client, by).await? {
+    async fn may_change(&self, realm: &RealmView, client: &Client, actor: &Actor) -> Result<(), Error> {
+        if self.has_all_permissions_of_client(realm, client, actor).await? {
             Ok(())
         } else {
             Err(Error::Denied("the client's service account has more authority than the caller"))

@@ -6,7 +6,7 @@ use keyraft_store::{
     dependents::{self, Cursor, Owner},
 };
 
-use crate::{Core, Error};
+use crate::{Core, Error, audit::Audit};
 
 impl Core {
     /// Deletes the owner's dependent rows, one batch in each transaction, and runs `delete` in the last one.
@@ -15,6 +15,7 @@ impl Core {
     /// continues the work. The admin event is written with the first batch.
     pub(crate) async fn delete_in_batches<R>(
         &self,
+        audit: &Audit,
         realm: &RealmId,
         owner: Owner<'_>,
         delete: impl Fn(Tx) -> R + Send + Sync,
@@ -25,11 +26,12 @@ impl Core {
         let (mut cursor, delete) = (Cursor::default(), &delete);
         loop {
             let from = &cursor;
-            let step =
-                self.write(async |tx| match dependents::delete_batch(&tx, realm, owner, from).await? {
+            let step = self.write_audited(audit, async |tx| {
+                match dependents::delete_batch(&tx, realm, owner, from).await? {
                     Some(next) => Ok(Step::Continue(next)),
                     None => delete(tx).await.map(Step::Done),
-                });
+                }
+            });
             match step.await? {
                 Step::Continue(next) => cursor = next,
                 Step::Done(was_there) => return Ok(was_there),

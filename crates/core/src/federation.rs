@@ -8,7 +8,7 @@ use keyraft_model::{Component, ComponentId, Realm, User, UserId};
 use keyraft_store::users;
 use serde::Deserialize as _;
 
-use crate::{Core, Error, RealmView, authority::Authority};
+use crate::{Core, Error, RealmView, actor::Actor};
 
 /// `providerType` of user federation providers.
 pub const USER_STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
@@ -90,7 +90,7 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &ComponentId,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let (of, unique_email) = (&realm.realm.id, !realm.realm.duplicate_emails_allowed);
         let mut after = String::new();
@@ -99,7 +99,7 @@ impl Core {
             self.write(async |tx| {
                 for id in linked {
                     if let Some(mut found) = users::load(&tx, of, id).await? {
-                        by.require_user(realm, &found.value)?;
+                        actor.require_permissions_of_user(realm, &found.value)?;
                         found.value.user.federation_link = None;
                         users::update(&tx, of, &found.value.user, found.ver, unique_email).await?;
                     }
@@ -119,12 +119,12 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &ComponentId,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let mut after = String::new();
         while let Some(linked) = self.next_linked(realm, provider, &mut after).await? {
             for id in &linked {
-                match self.delete_user(realm, id, by).await {
+                match self.delete_user(realm, id, actor).await {
                     Ok(()) | Err(Error::NotFound(_)) => {}
                     Err(error) => return Err(error),
                 }

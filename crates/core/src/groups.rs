@@ -1,12 +1,17 @@
 //! Groups: a tree of them, what their members hold, and who joins a realm's new users to which.
 
-use keyraft_model::{Group, GroupId, Rest};
+use keyraft_model::{Group, GroupId, Operation, ResourceType, Rest};
 use keyraft_store::{Tx, dependents::Owner, groups, realms};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::{
-    Core, Error, RealmView, audit,
-    authority::Authority,
-    overlay::{fits, invalid, multi_attributes, text},
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    audit::{Audit, IdPosition},
+    input::{Input, MultiAttributesInput},
+    organizations,
+    overlay::{fits, invalid},
     roles::taken,
 };
 
@@ -16,34 +21,121 @@ const MAX_NAME: usize = 255;
 /// How deep a tree of groups may grow.
 const MAX_DEPTH: usize = 30;
 
+/// The input for creating, changing or moving a group.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct GroupInput {
+    /// The id of an existing group.
+    pub id: Option<String>,
+    /// The name, which is required.
+    pub name: Option<String>,
+    /// The description. As in Keycloak, an update without one removes it.
+    pub description: Option<String>,
+    /// All attributes; `None` keeps the stored ones.
+    pub attributes: Option<MultiAttributesInput>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: Rest,
+}
+
+impl Input for GroupInput {
+    const CLASS: &'static str = "GroupRepresentation";
+}
+
+/// The tree that a group belongs to, which decides the permission and the admin event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tree<'a> {
+    /// The realm's own groups.
+    Realm,
+    /// The groups of the organization with that id.
+    Organization(&'a str),
+}
+
+impl<'a> Tree<'a> {
+    /// The tree of a group. An organization's id is the parent of its top-level groups.
+    pub(crate) fn of(realm: &'a RealmView, group: Option<&'a GroupId>) -> Self {
+        let organization = group.and_then(|id| match realm.organizations.find(&id.as_str().into()) {
+            Some(_) => Some(id.as_str()),
+            None => organizations::of_group(realm, id),
+        });
+        organization.map_or(Self::Realm, Self::Organization)
+    }
+
+    /// The admin API's path of the tree's groups.
+    pub(crate) fn path(self) -> String {
+        match self {
+            Self::Realm => "groups".to_owned(),
+            Self::Organization(id) => format!("organizations/{id}/groups"),
+        }
+    }
+
+    fn require(self, actor: &Actor, realm: &RealmView, group: Option<&GroupId>) -> Result<(), Error> {
+        match self {
+            Self::Realm => {
+                actor.require(realm, Permission::ManageUsers, group.map_or(Resource::Realm, Resource::Group))
+            }
+            Self::Organization(id) => {
+                actor.require(realm, Permission::ManageOrganizations, Resource::Organization(&id.into()))
+            }
+        }
+    }
+
+    fn resource_type(self) -> ResourceType {
+        if self == Self::Realm { ResourceType::Group } else { ResourceType::OrganizationGroup }
+    }
+
+    /// The event for a group that is created under `parent`, or moved there.
+    fn audit_insertion(self, actor: &Actor, realm: &RealmView, parent: Option<&GroupId>) -> Audit {
+        let is_group = |parent: &&GroupId| !matches!(self, Self::Organization(id) if id == parent.as_str());
+        let path = match parent.filter(is_group) {
+            Some(parent) => format!("{}/{parent}/children", self.path()),
+            None => self.path(),
+        };
+        actor.audit(realm, Operation::Create, self.resource_type(), path)
+    }
+
+    fn audit(self, actor: &Actor, realm: &RealmView, operation: Operation, group: &GroupId) -> Audit {
+        actor.audit(realm, operation, self.resource_type(), format_args!("{}/{group}", self.path()))
+    }
+}
+
 impl Core {
-    /// Creates a group under `parent`, or at the top, from Keycloak's `GroupRepresentation`.
+    /// Creates a group under `parent`, or at the top level.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when a sibling has the name, [`Error::Invalid`].
+    /// [`Error::Denied`], [`Error::Invalid`]; [`Error::Conflict`] if a sibling has the name.
     pub async fn create_group(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         parent: Option<&GroupId>,
-        given: &Rest,
+        input: &GroupInput,
     ) -> Result<Group, Error> {
-        let name = name_of(given)?;
-        let tree = parent.map_or(&realm.groups, |parent| realm.tree_of(parent));
-        if tree.children(parent).iter().any(|sibling| sibling.name == name) {
+        let tree = Tree::of(realm, parent);
+        tree.require(actor, realm, parent)?;
+        let name = name_of(input)?;
+        let siblings = parent.map_or(&realm.groups, |parent| realm.tree_of(parent)).children(parent);
+        if siblings.iter().any(|sibling| sibling.name == name) {
             return Err(conflict(parent, name));
         }
         let group = Group {
             id: GroupId::random(),
             name: name.to_owned(),
-            description: text(given, "description").map(str::to_owned),
+            description: input.description.clone(),
             parent: parent.cloned(),
-            attributes: multi_attributes(given, "attributes").unwrap_or_default(),
+            attributes: input
+                .attributes
+                .as_ref()
+                .map(MultiAttributesInput::to_attributes)
+                .unwrap_or_default(),
             ..Group::default()
         };
-        audit::made(group.id.as_str());
+        let audit =
+            tree.audit_insertion(actor, realm, parent).input_with_id(input, &group.id, IdPosition::First);
+        let audit = if parent.is_none() { audit.created(&group.id) } else { audit };
         let (of, stored) = (&realm.realm.id, &group);
         let inserted = self
-            .write(async |tx| {
+            .write_audited(&audit, async |tx| {
                 line(&tx, realm, parent).await?;
                 groups::insert(&tx, of, stored).await?;
                 Ok::<_, Error>(())
@@ -53,42 +145,66 @@ impl Core {
         Ok(group)
     }
 
-    /// Replaces name, description and attributes of a group; attributes and description that do not come are kept.
+    /// Replaces the name, description and attributes of a group.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when a sibling has the name, [`Error::Invalid`].
-    pub async fn update_group(&self, realm: &RealmView, group: &Group, given: &Rest) -> Result<(), Error> {
-        let name = name_of(given)?;
+    /// [`Error::Denied`], [`Error::Invalid`]; [`Error::Conflict`] if a sibling has the name.
+    pub async fn update_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &Group,
+        input: &GroupInput,
+    ) -> Result<(), Error> {
+        let tree = Tree::of(realm, Some(&group.id));
+        tree.require(actor, realm, Some(&group.id))?;
+        let name = name_of(input)?;
         let siblings = realm.tree_of(&group.id).children(group.parent.as_ref());
         if siblings.iter().any(|sibling| sibling.name == name && sibling.id != group.id) {
             return Err(Error::Conflict { what: "sibling group", name: name.to_owned() });
         }
-        self.change_group(realm, &group.id, name, |group| {
-            name.clone_into(&mut group.name);
-            if let Some(attributes) = multi_attributes(given, "attributes") {
-                group.attributes = attributes;
-            }
-            group.description = text(given, "description").map(str::to_owned);
-        })
-        .await
+        let audit = tree.audit(actor, realm, Operation::Update, &group.id).input(input);
+        let (of, id) = (&realm.realm.id, &group.id);
+        let written = self
+            .write_audited(&audit, async |tx| {
+                let mut found = groups::find(&tx, of, id).await?.ok_or(Error::NotFound("group"))?;
+                name.clone_into(&mut found.value.name);
+                found.value.description.clone_from(&input.description);
+                if let Some(attributes) = &input.attributes {
+                    found.value.attributes = attributes.to_attributes();
+                }
+                groups::update(&tx, of, &found.value, found.ver).await?;
+                Ok::<_, Error>(())
+            })
+            .await;
+        written.map_err(|error| taken(error, "sibling group", name))
     }
 
-    /// Moves a group under `parent`, or to the top. Its members then hold what their new ancestors give them.
+    /// Moves a group under `parent`, or to the top level. Its members then inherit the roles of its new ancestors.
+    ///
+    /// `input` is only recorded in the admin event.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when a sibling has the name, [`Error::Invalid`] for a circle, [`Error::Denied`] when the
-    /// group or an old or new ancestor gives authority that the caller does not have.
+    /// [`Error::Conflict`] if a sibling has the name; [`Error::Invalid`] for a cycle or a parent in another tree;
+    /// [`Error::Denied`], also if the group or an old or new ancestor grants permissions that the caller lacks.
     pub async fn move_group(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         group: &Group,
         parent: Option<&GroupId>,
-        by: &Authority,
+        input: &GroupInput,
     ) -> Result<(), Error> {
-        may_take_away(realm, [group], by)?;
+        let tree = Tree::of(realm, Some(&group.id));
+        tree.require(actor, realm, Some(&group.id))?;
+        if tree != Tree::of(realm, parent) {
+            return Err(invalid("parentId", "Group does not belong to the organization"));
+        }
+        may_take_away(realm, [group], actor)?;
+        let audit = tree.audit_insertion(actor, realm, parent).input(input);
         let (of, id) = (&realm.realm.id, &group.id);
         let written = self
-            .write(async |tx| {
+            .write_audited(&audit, async |tx| {
                 // One move after the other: two that are right each for itself may make a circle together.
                 groups::hold_tree(&tx, of).await?;
                 let mut found = groups::find(&tx, of, id).await?.ok_or(Error::NotFound("group"))?;
@@ -96,7 +212,7 @@ impl Core {
                 if line.iter().any(|ancestor| ancestor.id == *id) {
                     return Err(invalid("parentId", "A group cannot stand in itself"));
                 }
-                if !by.covers(realm, line.iter().flat_map(|ancestor| &ancestor.roles)) {
+                if !actor.has_all_permissions_of(realm, line.iter().flat_map(|ancestor| &ancestor.roles)) {
                     return Err(Error::Denied("the group carries more authority than its giver has"));
                 }
                 found.value.parent = parent.cloned();
@@ -107,55 +223,52 @@ impl Core {
         written.map_err(|error| taken(error, what(parent), &group.name))
     }
 
-    async fn change_group(
-        &self,
-        realm: &RealmView,
-        id: &GroupId,
-        name: &str,
-        change: impl Fn(&mut Group) + Send + Sync,
-    ) -> Result<(), Error> {
-        let (of, change) = (&realm.realm.id, &change);
-        let written = self
-            .write(async |tx| {
-                let mut found = groups::find(&tx, of, id).await?.ok_or(Error::NotFound("group"))?;
-                change(&mut found.value);
-                groups::update(&tx, of, &found.value, found.ver).await?;
-                Ok::<_, Error>(())
-            })
-            .await;
-        written.map_err(|error| taken(error, "sibling group", name))
-    }
-
-    /// Deletes a group with all that stands in it.
+    /// Deletes a group with its subgroups.
     ///
     /// # Errors
-    /// [`Error::NotFound`]; [`Error::Denied`] when the group, an ancestor or a subgroup gives authority that the caller
-    /// does not have.
-    pub async fn delete_group(&self, realm: &RealmView, id: &GroupId, by: &Authority) -> Result<(), Error> {
-        may_delete(realm, id, by)?;
-        let of = &realm.realm.id;
+    /// [`Error::NotFound`]; [`Error::Denied`], also if the group, an ancestor or a subgroup grants permissions that the
+    /// caller lacks.
+    pub async fn delete_group(&self, actor: &Actor, realm: &RealmView, group: &Group) -> Result<(), Error> {
+        let (of, id) = (&realm.realm.id, &group.id);
+        let tree = Tree::of(realm, Some(id));
+        tree.require(actor, realm, Some(id))?;
+        may_delete(realm, id, actor)?;
+        let mut audit = tree.audit(actor, realm, Operation::Delete, id);
+        if tree == Tree::Realm {
+            audit = audit.representation(GroupInput::CLASS, || json!({"id": id, "name": group.name}));
+        }
         let was_there = self
-            .delete_in_batches(of, Owner::Group(id), async |tx| groups::delete(&tx, of, id).await)
+            .delete_in_batches(&audit, of, Owner::Group(id), async |tx| groups::delete(&tx, of, id).await)
             .await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("group")) }
     }
 
-    /// Has new users join a group, or no longer.
+    /// Adds a group to the realm's default groups, or removes it from them.
     ///
     /// # Errors
-    /// [`Error::Denied`] when the group gives authority that the caller does not have.
+    /// [`Error::Denied`], also if the group grants permissions that the caller lacks.
     pub async fn set_default_group(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         group: &GroupId,
         is_default: bool,
-        by: &Authority,
     ) -> Result<(), Error> {
-        if is_default && !may_join(realm, group, by) {
+        actor.require(realm, Permission::ManageRealm, Resource::Group(group))?;
+        if Tree::of(realm, Some(group)) != Tree::Realm {
+            return Err(invalid(
+                "groupId",
+                "Cannot access organization related group via non Organization API.",
+            ));
+        }
+        if is_default && !may_join(realm, group, actor) {
             return Err(Error::Denied("the group carries more authority than its giver has"));
         }
+        let operation = if is_default { Operation::Create } else { Operation::Delete };
+        let audit =
+            actor.audit(realm, operation, ResourceType::Group, format_args!("default-groups/{group}"));
         let id = &realm.realm.id;
-        self.write(async |tx| {
+        self.write_audited(&audit, async |tx| {
             let mut found = realms::find(&tx, id).await?.ok_or(Error::NotFound("realm"))?;
             found.value.default_groups.retain(|other| other != group);
             if is_default {
@@ -169,15 +282,15 @@ impl Core {
 }
 
 /// Whether the caller may bring someone into a group: he has all the authority that it and its ancestors give.
-pub fn may_join(realm: &RealmView, group: &GroupId, by: &Authority) -> bool {
+pub fn may_join(realm: &RealmView, group: &GroupId, actor: &Actor) -> bool {
     let line = realm.tree_of(group).with_ancestors(group);
-    by.covers(realm, line.into_iter().flat_map(|group| &group.roles))
+    actor.has_all_permissions_of(realm, line.into_iter().flat_map(|group| &group.roles))
 }
 
 /// Refuses to delete a group if it, an ancestor or a subgroup gives more than the caller holds.
-pub(crate) fn may_delete(realm: &RealmView, id: &GroupId, by: &Authority) -> Result<(), Error> {
+pub(crate) fn may_delete(realm: &RealmView, id: &GroupId, actor: &Actor) -> Result<(), Error> {
     let is_deleted = |group: &&Group| realm.groups.with_ancestors(&group.id).iter().any(|of| of.id == *id);
-    may_take_away(realm, realm.groups.iter().filter(is_deleted), by)
+    may_take_away(realm, realm.groups.iter().filter(is_deleted), actor)
 }
 
 /// Refuses to change what the members of these groups hold if that is more than the caller holds.
@@ -187,18 +300,18 @@ pub(crate) fn may_delete(realm: &RealmView, id: &GroupId, by: &Authority) -> Res
 fn may_take_away<'a>(
     realm: &'a RealmView,
     groups: impl IntoIterator<Item = &'a Group>,
-    by: &Authority,
+    actor: &Actor,
 ) -> Result<(), Error> {
     let lines = groups.into_iter().flat_map(|group| realm.groups.with_ancestors(&group.id));
-    if by.covers(realm, lines.flat_map(|group| &group.roles)) {
+    if actor.has_all_permissions_of(realm, lines.flat_map(|group| &group.roles)) {
         Ok(())
     } else {
         Err(Error::Denied("the group carries more authority than the caller has"))
     }
 }
 
-fn name_of(given: &Rest) -> Result<&str, Error> {
-    let name = text(given, "name").filter(|name| !name.trim().is_empty());
+fn name_of(input: &GroupInput) -> Result<&str, Error> {
+    let name = input.name.as_deref().filter(|name| !name.trim().is_empty());
     let name = name.ok_or_else(|| invalid("name", "Group name is missing"))?;
     fits("name", name, MAX_NAME)?;
     Ok(name)

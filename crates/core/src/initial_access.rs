@@ -8,8 +8,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::{
-    ClientView, Core, Error, RealmView, audit,
-    authority::Authority,
+    ClientView, Core, Error, RealmView,
+    actor::Actor,
     overlay::{invalid, text, texts},
 };
 
@@ -140,11 +140,11 @@ impl Core {
         self.count_initial_access(view, id, 1).await.map(drop)
     }
 
-    async fn count_initial_access(&self, view: &RealmView, id: &str, by: i64) -> Result<bool, Error> {
-        self.change_realm(view, |realm| {
+    async fn count_initial_access(&self, view: &RealmView, id: &str, actor: i64) -> Result<bool, Error> {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             let entry = list_mut(realm)?.iter_mut().find(|entry| entry["id"] == id);
             let Some(entry) = entry else { return Ok(false) };
-            let left = entry["remainingCount"].as_i64().unwrap_or(0).saturating_add(by);
+            let left = entry["remainingCount"].as_i64().unwrap_or(0).saturating_add(actor);
             if left >= 0 {
                 entry["remainingCount"] = left.into();
             }
@@ -194,8 +194,8 @@ impl Core {
             allowed_origins: texts(given, "webOrigins"),
         };
         let token = self.sign_for_itself(view, &claims).await?;
-        audit::made(&id);
-        self.change_realm(view, |realm| {
+        // TODO-AUDIT audit::made(&id);
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             let kept = list_mut(realm)?;
             kept.retain(|entry| !is_over(entry, now));
             if kept.len() >= MOST {
@@ -213,7 +213,7 @@ impl Core {
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn delete_initial_access(&self, view: &RealmView, id: &str) -> Result<(), Error> {
-        self.change_realm(view, |realm| {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             list_mut(realm)?.retain(|entry| entry["id"] != id);
             Ok(())
         })
@@ -230,9 +230,9 @@ impl Core {
         client: &ClientView,
         issuer: &str,
         introduced: Introduced,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<String, Error> {
-        if !self.covers_client(view, &client.client, by).await? {
+        if !self.has_all_permissions_of_client(view, &client.client, actor).await? {
             return Err(Error::Denied("the client's service account has more authority than the caller"));
         }
         let (id, now) = (random::uuid(), self.sessions.view().await?.now().secs());
@@ -267,7 +267,7 @@ impl Core {
     ) -> Result<(), Error> {
         crate::overlay::fits("node", node, 255)?;
         let now = self.sessions.view().await?.now().secs();
-        audit::named(node);
+        // TODO-AUDIT audit::named(node);
         self.change_client(view, &client.client.id, |client| {
             let nodes = client.rest.entry(NODES).or_insert_with(|| json!({}));
             if let Some(nodes) = nodes.as_object_mut() {

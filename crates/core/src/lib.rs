@@ -6,9 +6,10 @@
 
 pub mod abuse_limits;
 pub mod action_tokens;
+pub mod actor;
 pub mod attempts;
-pub mod audit;
-pub mod authority;
+#[allow(dead_code, clippy::allow_attributes, reason = "TMP")] // TMP
+mod audit;
 pub mod authz;
 mod away;
 pub mod bootstrap;
@@ -39,6 +40,7 @@ pub mod groups;
 pub mod image;
 pub mod import;
 pub mod initial_access;
+pub mod input;
 mod java_order;
 pub mod jobs;
 pub mod json;

@@ -7,7 +7,7 @@ use keyraft_model::{Rest, User, UserId};
 use keyraft_store::users;
 use serde_json::{Value, json};
 
-use crate::{Core, Error, RealmView, UserRecord, authority::Authority, brokers};
+use crate::{Core, Error, RealmView, UserRecord, actor::Actor, brokers};
 
 /// Where a user keeps them.
 pub(crate) const LINKS: &str = "federatedIdentities";
@@ -67,9 +67,9 @@ impl Core {
         record: &UserRecord,
         provider: &str,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
-        if !by.covers_user(realm, record) {
+        if !actor.has_all_permissions_of_user(realm, record) {
             return Err(Error::Denied("the user has more authority than the caller"));
         }
         if all(&record.user).any(|link| alias(link) == provider) {

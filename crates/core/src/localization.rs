@@ -43,7 +43,7 @@ impl Core {
         for name in given.keys() {
             fits("key", name, MAX_NAME)?;
         }
-        self.change_realm(view, |realm| {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             let texts = texts_mut(realm, locale);
             let texts = texts.ok_or_else(|| Error::Internal("a realm's texts are no object".into()))?;
             for (name, text) in given {
@@ -64,7 +64,7 @@ impl Core {
     pub async fn remove_text(&self, view: &RealmView, locale: &str, name: &str) -> Result<(), Error> {
         let missing = Error::NotFound("localization text");
         texts(&view.realm, locale).filter(|texts| texts.contains_key(name)).ok_or(missing)?;
-        self.change_realm(view, |realm| {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             let removed = texts_mut(realm, locale).and_then(|texts| texts.shift_remove(name));
             removed.map(drop).ok_or(Error::NotFound("localization text"))
         })
@@ -77,7 +77,7 @@ impl Core {
     /// [`Error::NotFound`].
     pub async fn remove_texts(&self, view: &RealmView, locale: &str) -> Result<(), Error> {
         texts(&view.realm, locale).ok_or(Error::NotFound("locale"))?;
-        self.change_realm(view, |realm| {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             let all = realm.rest.get_mut(TEXTS).and_then(Value::as_object_mut);
             let removed = all.and_then(|all| all.shift_remove(locale));
             removed.map(drop).ok_or(Error::NotFound("locale"))

@@ -9,8 +9,8 @@ pub mod pairwise;
 use keyraft_model::{ProtocolMapper, Rest, RoleId};
 
 use crate::{
-    Core, Error, RealmView, audit,
-    authority::Authority,
+    Core, Error, RealmView,
+    actor::Actor,
     overlay::{fits, invalid, merge_attributes, text},
     settings::mappers::MAPPERS,
 };
@@ -120,14 +120,14 @@ impl Core {
         realm: &RealmView,
         owner: &MapperOwner,
         added: &[ProtocolMapper],
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         for mapper in added {
-            self.may_map(realm, mapper, by).await?;
+            self.may_map(realm, mapper, actor).await?;
         }
         self.check_owner(realm, owner, added).await?;
-        if let [mapper] = added {
-            audit::made(&mapper.id);
+        if let [_mapper] = added {
+            // TODO-AUDIT audit::made(&mapper.id);
         }
         self.change_mappers(realm, owner, |mappers| {
             for mapper in added {
@@ -151,7 +151,7 @@ impl Core {
         owner: &MapperOwner,
         id: &str,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let mappers = self.mappers(realm, owner).await?;
         let mut mapper =
@@ -170,7 +170,7 @@ impl Core {
                 .extend(was.get(pairwise::SALT).map(|salt| (pairwise::SALT.to_owned(), salt.clone())));
             pairwise::salt(&mut mapper);
         }
-        self.may_map(realm, &mapper, by).await?;
+        self.may_map(realm, &mapper, actor).await?;
         self.check_owner(realm, owner, std::slice::from_ref(&mapper)).await?;
         self.change_mappers(realm, owner, |mappers| {
             let stored = mappers.iter_mut().find(|stored| stored.id == id);
@@ -251,14 +251,14 @@ impl Core {
         &self,
         realm: &RealmView,
         mapper: &ProtocolMapper,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         if let Some(excess) = bounds::excess(mapper) {
             return Err(invalid("config", format!("Protocol mapper {:?}: {excess}", mapper.name)));
         }
         for name in roles_named(mapper) {
             if let Some(role) = self.role_by_spelling(realm, name).await?
-                && !by.may_give(realm, &role)
+                && !actor.may_grant(realm, &role)
             {
                 return Err(Error::Denied("a mapper gives a role with more authority than its maker has"));
             }

@@ -18,8 +18,8 @@ pub use invitations::Asking;
 pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
 
 use crate::{
-    Core, Error, RealmView, audit,
-    authority::Authority,
+    Core, Error, RealmView,
+    actor::Actor,
     brokers,
     overlay::{flag, invalid, multi_attributes, text},
     roles::taken,
@@ -41,7 +41,7 @@ impl Core {
         if view.organizations.find_by_alias(&organization.alias).is_some() {
             return Err(Error::Conflict { what: "organization alias", name: organization.alias });
         }
-        audit::made(organization.id.as_str());
+        // TODO-AUDIT audit::made(organization.id.as_str());
         let (realm, stored) = (&view.realm.id, &organization);
         let inserted = self.write(async |tx| organizations::insert(&tx, realm, stored).await).await;
         inserted.map_err(|error| taken(error, WHAT, &organization.name))?;
@@ -58,7 +58,7 @@ impl Core {
         view: &RealmView,
         organization: &Organization,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let name = text(given, "name").unwrap_or_default();
         let is_free = view.organizations.find_by_name(name).is_none_or(|other| other.id == organization.id);
@@ -70,7 +70,7 @@ impl Core {
         }
         let renewed = check::filled(view, given, organization)?;
         if renewed.enabled != organization.enabled {
-            self.require_managed_members(view, &organization.id, by).await?;
+            self.require_managed_members(view, &organization.id, actor).await?;
         }
         let (realm, id, renewed) = (&view.realm.id, &organization.id, &renewed);
         let written = self
@@ -93,9 +93,9 @@ impl Core {
         &self,
         view: &RealmView,
         id: &OrganizationId,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
-        if by.covers_everyone() {
+        if actor.has_every_permission() {
             return Ok(());
         }
         let mut next = Some(String::new());
@@ -104,7 +104,7 @@ impl Core {
                 organizations::managed_after(&self.store, &view.realm.id, id, &after).await?;
             for member in &managed {
                 if let Some(found) = users::load(&self.store, &view.realm.id, member).await? {
-                    by.require_user(view, &found.value)?;
+                    actor.require_permissions_of_user(view, &found.value)?;
                 }
             }
             next = rest;
@@ -139,7 +139,7 @@ impl Core {
         view: &RealmView,
         id: &OrganizationId,
         user: &UserId,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let (realm, unique_email) = (&view.realm.id, !view.realm.duplicate_emails_allowed);
         let is_gone = self
@@ -148,7 +148,7 @@ impl Core {
                 let membership = found.value.membership(id).ok_or(Error::NotFound("member"))?;
                 if membership.managed {
                     let record = users::load(&tx, realm, user).await?.ok_or(Error::NotFound("user"))?;
-                    by.require_user(view, &record.value)?;
+                    actor.require_permissions_of_user(view, &record.value)?;
                     users::delete(&tx, realm, user).await?;
                     return Ok(true);
                 }
@@ -206,7 +206,7 @@ impl Core {
         alias: &str,
         organization: Option<&OrganizationId>,
     ) -> Result<(), Error> {
-        self.change_realm(view, |realm| {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             let found = brokers::find_mut(realm, alias)?.ok_or(Error::NotFound("identity provider"))?;
             match organization {
                 Some(id) => drop(found.insert(OF_BROKER.into(), json!(id))),

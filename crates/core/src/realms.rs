@@ -10,7 +10,7 @@ use keyraft_store::{RolesOf, Tx, clients, realms, role_lists};
 
 use crate::{
     Core, Error, RealmView,
-    authority::{Asker, Authority, MASTER},
+    actor::{Actor, MASTER, Principal},
     authz,
     groups::may_join,
     overlay::{fits, invalid, text, texts},
@@ -46,7 +46,7 @@ impl Core {
     /// # Errors
     /// [`Error::Conflict`] (`new realm`), [`Error::Invalid`] with Keycloak's sentence or the path of what does not
     /// fit.
-    pub async fn create_realm(&self, given: Rest, creator: &Asker) -> Result<String, Error> {
+    pub async fn create_realm(&self, given: Rest, creator: &Principal) -> Result<String, Error> {
         let name = text(&given, "realm").unwrap_or_default().to_owned();
         may_be_name(&name)?;
         check_password_policy(&given).await?;
@@ -79,7 +79,7 @@ impl Core {
     }
 
     /// Gives every role of `<realm>-realm` to whoever made the realm.
-    async fn give_to_creator(&self, name: &str, creator: &Asker) -> Result<(), Error> {
+    async fn give_to_creator(&self, name: &str, creator: &Principal) -> Result<(), Error> {
         // Both changed with the new realm: its client's roles are new, and `admin` includes them.
         let master = self.realm(MASTER).await?.ok_or(Error::NotFound("realm master"))?;
         let Some(view) = self.realm(name).await? else { return Ok(()) };
@@ -102,8 +102,8 @@ impl Core {
     /// # Errors
     /// [`Error::Conflict`] when the new name is taken, [`Error::Invalid`] with Keycloak's sentence, [`Error::Denied`]
     /// for a new default group that gives authority which the caller does not have.
-    pub async fn update_realm(&self, view: &RealmView, given: &Rest, by: &Authority) -> Result<(), Error> {
-        self.update_realm_with(view, given, &|stored| changed(stored, given), by).await
+    pub async fn update_realm(&self, view: &RealmView, given: &Rest, actor: &Actor) -> Result<(), Error> {
+        self.update_realm_with(view, given, &|stored| changed(stored, given), actor).await
     }
 
     /// Validates and stores the settings that `change` makes of the stored ones by applying `given`.
@@ -112,7 +112,7 @@ impl Core {
         view: &RealmView,
         given: &Rest,
         change: &(dyn Fn(&Realm) -> Result<Realm, Error> + Sync),
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let name = text(given, "realm").unwrap_or(&view.realm.realm);
         if name != view.realm.realm {
@@ -131,7 +131,7 @@ impl Core {
         }
         check(&wanted, view)?;
         check_password_policy(given).await?;
-        let default_groups = default_groups(view, given, by)?;
+        let default_groups = default_groups(view, given, actor)?;
         let id = &view.realm.id;
         let written = self
             .write(async |tx| {
@@ -170,15 +170,16 @@ impl Core {
     /// Reads, changes and writes a realm's settings in one transaction.
     pub(crate) async fn change_realm<T: Send + 'static>(
         &self,
+        audit: &crate::audit::Audit,
         view: &RealmView,
         change: impl Fn(&mut Realm) -> Result<T, Error> + Send + Sync,
     ) -> Result<T, Error> {
         let (id, change) = (&view.realm.id, &change);
-        self.write(async |tx| {
+        self.write_audited(audit, async |tx| {
             let mut found = realms::find(&tx, id).await?.ok_or(Error::NotFound("realm"))?;
             let done = change(&mut found.value)?;
             realms::update(&tx, &found.value, found.ver).await?;
-            Ok(done)
+            Ok::<_, Error>(done)
         })
         .await
     }
@@ -211,12 +212,12 @@ impl Core {
 }
 
 /// The groups that a representation has new users join, if it says so.
-fn default_groups(view: &RealmView, given: &Rest, by: &Authority) -> Result<Option<Vec<GroupId>>, Error> {
+fn default_groups(view: &RealmView, given: &Rest, actor: &Actor) -> Result<Option<Vec<GroupId>>, Error> {
     let Some(paths) = texts(given, "defaultGroups") else { return Ok(None) };
     let group = |path: &String| {
         let group = view.groups.find_by_path(path).map(|group| group.id.clone());
         let group = group.ok_or_else(|| invalid("defaultGroups", "Failed to update realm"))?;
-        if !view.realm.default_groups.contains(&group) && !may_join(view, &group, by) {
+        if !view.realm.default_groups.contains(&group) && !may_join(view, &group, actor) {
             return Err(Error::Denied("the group carries more authority than its giver has"));
         }
         Ok(group)

@@ -5,7 +5,7 @@ use keyraft_store::role_lists;
 
 pub use keyraft_store::RolesOf;
 
-use crate::{Core, Error, RealmView, authority::Authority};
+use crate::{Core, Error, RealmView, actor::Actor};
 
 impl Core {
     /// Adds roles to a list.
@@ -17,9 +17,9 @@ impl Core {
         realm: &RealmView,
         to: RolesOf<'_>,
         roles: &[RoleId],
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
-        may_give_all(realm, roles, by)?;
+        may_give_all(realm, roles, actor)?;
         let of = &realm.realm.id;
         Ok(self.write(async |tx| role_lists::add(&tx, of, to, roles).await).await?)
     }
@@ -33,17 +33,17 @@ impl Core {
         realm: &RealmView,
         from: RolesOf<'_>,
         roles: &[RoleId],
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
-        may_give_all(realm, roles, by)?;
+        may_give_all(realm, roles, actor)?;
         let of = &realm.realm.id;
         Ok(self.write(async |tx| role_lists::take(&tx, of, from, roles).await).await?)
     }
 }
 
 /// Refuses roles that carry authority which the caller does not have.
-fn may_give_all(realm: &RealmView, roles: &[RoleId], by: &Authority) -> Result<(), Error> {
-    if roles.iter().all(|role| by.may_give(realm, role)) {
+fn may_give_all(realm: &RealmView, roles: &[RoleId], actor: &Actor) -> Result<(), Error> {
+    if roles.iter().all(|role| actor.may_grant(realm, role)) {
         Ok(())
     } else {
         Err(Error::Denied("a role carries more authority than its giver has"))

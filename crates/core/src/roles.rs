@@ -5,8 +5,8 @@ use keyraft_store::{dependents::Owner, roles};
 use serde_json::Value;
 
 use crate::{
-    Core, Error, RealmView, audit,
-    authority::Authority,
+    Core, Error, RealmView,
+    actor::Actor,
     overlay::{fits, flag, invalid, multi_attributes, text},
 };
 
@@ -24,13 +24,13 @@ impl Core {
         realm: &RealmView,
         client: Option<&ClientUuid>,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<Role, Error> {
         let name = text(given, "name").ok_or_else(|| invalid("name", "role has no name"))?;
         fits("name", name, MAX_NAME)?;
         fits("description", text(given, "description").unwrap_or_default(), MAX_NAME)?;
         let composites = self.named_composites(realm, given).await?;
-        if !composites.iter().all(|role| by.may_give(realm, role)) {
+        if !composites.iter().all(|role| actor.may_grant(realm, role)) {
             return Err(Error::Denied("a composite role carries more authority than its giver has"));
         }
         let role = Role {
@@ -45,8 +45,8 @@ impl Core {
         if realm.roles.find_by_name(client, name).is_some() {
             return Err(Error::Conflict { what: "role", name: name.to_owned() });
         }
-        audit::made(role.id.as_str());
-        audit::named(name);
+        // TODO-AUDIT audit::made(role.id.as_str());
+        // TODO-AUDIT audit::named(name);
         let (of, stored) = (&realm.realm.id, &role);
         let inserted = self.write(async |tx| roles::insert(&tx, of, stored).await).await;
         inserted.map_err(|error| taken(error, "role", name))?;
@@ -88,13 +88,13 @@ impl Core {
         realm: &RealmView,
         role: &Role,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let name = text(given, "name").filter(|name| !name.is_empty());
         let name = name.ok_or_else(|| invalid("name", "role has no name"))?;
         fits("name", name, MAX_NAME)?;
         fits("description", text(given, "description").unwrap_or_default(), MAX_NAME)?;
-        if name != role.name && by.is_admin_role(&role.id) {
+        if name != role.name && actor.is_admin_role(&role.id) {
             return Err(Error::Denied("an admin role keeps its name"));
         }
         let (of, id, name) = (realm.realm.id.clone(), role.id.clone(), name.to_owned());
@@ -117,18 +117,24 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Invalid`] for the default role, [`Error::Denied`], [`Error::NotFound`].
-    pub async fn delete_role(&self, realm: &RealmView, role: &Role, by: &Authority) -> Result<(), Error> {
+    pub async fn delete_role(&self, realm: &RealmView, role: &Role, actor: &Actor) -> Result<(), Error> {
         if role.id == realm.realm.default_role {
             let sentence = format!("{} is default role of the realm and cannot be removed.", role.name);
             return Err(invalid("name", sentence));
         }
         // Also for a composite role: its holders would lose permissions, and could then be taken over.
-        if !by.may_give(realm, &role.id) {
+        if !actor.may_grant(realm, &role.id) {
             return Err(Error::Denied("the role carries more authority than the caller has"));
         }
         let (of, id) = (&realm.realm.id, &role.id);
-        let was_there =
-            self.delete_in_batches(of, Owner::Role(id), async |tx| roles::delete(&tx, of, id).await).await?;
+        let was_there = self
+            .delete_in_batches(
+                &crate::audit::Audit::default(), /* TODO-AUDIT */
+                of,
+                Owner::Role(id),
+                async |tx| roles::delete(&tx, of, id).await,
+            )
+            .await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("role")) }
     }
 }

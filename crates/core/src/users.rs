@@ -18,9 +18,9 @@ pub use keyraft_store::{UserQuery, users::search};
 use serde_json::Value;
 
 use crate::{
-    Core, Error, RealmView, UserRecord, attempts, audit,
-    authority::Authority,
-    eligibility, federation,
+    Core, Error, RealmView, UserRecord,
+    actor::Actor,
+    attempts, eligibility, federation,
     groups::may_join,
     links,
     overlay::{flag, invalid, objects, text, texts},
@@ -57,7 +57,7 @@ impl Core {
         &self,
         realm: &RealmView,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
         ip: &str,
     ) -> Result<User, Error> {
         let attributes = given_attributes(given, None);
@@ -73,9 +73,9 @@ impl Core {
             ..User::default()
         };
         user_profile::set_values(&mut user, values);
-        audit::made(user.id.as_str());
+        // TODO-AUDIT audit::made(user.id.as_str());
         user.rest.extend(links::given(given).map(|kept| (links::LINKS.to_owned(), kept)));
-        let groups = joined(realm, given, by)?;
+        let groups = joined(realm, given, actor)?;
         let new = self.new_credentials(realm, &user, given, now, ip).await?;
         add_temporary(&mut user, &new);
         let credentials: Vec<_> = new.into_iter().map(|new| new.credential).collect();
@@ -131,10 +131,10 @@ impl Core {
         realm: &RealmView,
         record: &UserRecord,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
         ip: &str,
     ) -> Result<(), Error> {
-        self.update_user_with(realm, record, &|_| Ok(given.clone()), by, ip).await
+        self.update_user_with(realm, record, &|_| Ok(given.clone()), actor, ip).await
     }
 
     /// Updates a user with a representation whose `attributes` may depend on the stored user.
@@ -143,13 +143,13 @@ impl Core {
         realm: &RealmView,
         record: &UserRecord,
         representation: &(dyn Fn(&User) -> Result<Rest, Error> + Sync),
-        by: &Authority,
+        actor: &Actor,
         ip: &str,
     ) -> Result<(), Error> {
         let given = &representation(&record.user)?;
         if given.contains_key("credentials") {
             // A hash is costly: what would be refused anyway is refused before it.
-            judged(&self.store, realm, record, given, by).await?;
+            judged(&self.store, realm, record, given, actor).await?;
             // After the permission check: the answer tells whether a password is the user's current one.
             for password in objects(given, "credentials").filter_map(|new| text(new, "value")) {
                 let checked = self.meets_policy(realm, &record.user, &Secret::new(password), ip).await?;
@@ -168,7 +168,7 @@ impl Core {
                 // Laid over the user as he stands now: what came meanwhile and is not named here stays.
                 let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound("user"))?;
                 let given = &representation(&found.value.user)?;
-                let values = judged(&tx, realm, &found.value, given, by).await?;
+                let values = judged(&tx, realm, &found.value, given, actor).await?;
                 let mut user = found.value.user;
                 change(&mut user, values, given, actions.as_deref());
                 add_temporary(&mut user, new);
@@ -185,7 +185,7 @@ impl Core {
             .await;
         if let Err(Error::Conflict { .. }) = written {
             // Two requests at once may both have found a name free: the store decides, this says which it was.
-            judged(&self.store, realm, record, given, by).await?;
+            judged(&self.store, realm, record, given, actor).await?;
             return Err(Error::Conflict { what: "user", name: record.user.username.clone() });
         }
         written?;
@@ -202,11 +202,11 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::NotFound`]; [`Error::Denied`] when the user holds more authority than the caller.
-    pub async fn delete_user(&self, realm: &RealmView, id: &UserId, by: &Authority) -> Result<(), Error> {
+    pub async fn delete_user(&self, realm: &RealmView, id: &UserId, actor: &Actor) -> Result<(), Error> {
         let of = &realm.realm.id;
         self.write(async |tx| {
             let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound("user"))?;
-            by.require_user(realm, &found.value)?;
+            actor.require_permissions_of_user(realm, &found.value)?;
             users::delete(&tx, of, id).await?;
             Ok::<_, Error>(())
         })
@@ -224,9 +224,9 @@ impl Core {
         realm: &RealmView,
         id: &UserId,
         group: &GroupId,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
-        if !may_join(realm, group, by) {
+        if !may_join(realm, group, actor) {
             return Err(Error::Denied("the group carries more authority than its giver has"));
         }
         let of = &realm.realm.id;
@@ -243,9 +243,9 @@ impl Core {
         realm: &RealmView,
         id: &UserId,
         group: &GroupId,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<bool, Error> {
-        if !may_join(realm, group, by) {
+        if !may_join(realm, group, actor) {
             return Err(Error::Denied("the group carries more authority than the caller has"));
         }
         let of = &realm.realm.id;
@@ -261,10 +261,10 @@ impl Core {
         realm: &RealmView,
         record: &UserRecord,
         new: NewPassword,
-        by: &Authority,
+        actor: &Actor,
         ip: &str,
     ) -> Result<(), Error> {
-        by.require_user(realm, record)?;
+        actor.require_permissions_of_user(realm, record)?;
         self.meets_policy(realm, &record.user, &new.password, ip).await?.map_err(Error::Password)?;
         self.set_password(realm, &record.user.id, new.password, new.temporary, ip).await
     }
@@ -351,12 +351,12 @@ impl Core {
 }
 
 /// The groups that a new user joins: the realm's and those that his representation names by path.
-fn joined(realm: &RealmView, given: &Rest, by: &Authority) -> Result<Vec<GroupId>, Error> {
+fn joined(realm: &RealmView, given: &Rest, actor: &Actor) -> Result<Vec<GroupId>, Error> {
     let mut groups = realm.realm.default_groups.clone();
     for path in texts(given, "groups").unwrap_or_default() {
         let sentence = || format!("Unable to find group specified by path: {path}");
         let group = realm.groups.find_by_path(&path).ok_or_else(|| invalid("groups", sentence()))?;
-        if !may_join(realm, &group.id, by) {
+        if !may_join(realm, &group.id, actor) {
             return Err(Error::Denied("the group carries more authority than its giver has"));
         }
         if !groups.contains(&group.id) {
@@ -372,7 +372,7 @@ async fn judged(
     realm: &RealmView,
     record: &UserRecord,
     given: &Rest,
-    by: &Authority,
+    actor: &Actor,
 ) -> Result<MultiAttributes, Error> {
     let stored = user_profile::values_of(&record.user);
     let attributes = given_attributes(given, Some(&stored));
@@ -383,7 +383,7 @@ async fn judged(
         || flag(given, "enabled").is_some_and(|enabled| enabled != record.user.enabled)
         || (unlinks(given) && federation::link(&record.user).is_some());
     if changes_access {
-        by.require_user(realm, record)?;
+        actor.require_permissions_of_user(realm, record)?;
     }
     keep_enabled(realm, &record.user, given)?;
     Ok(values)

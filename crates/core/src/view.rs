@@ -12,7 +12,7 @@ pub use keyraft_store::UserRecord;
 use tokio::sync::OnceCell;
 
 use crate::{
-    authority::Management, client_policies::ClientPolicies, group_index::Groups, keys::KeyRing,
+    actor::Management, client_policies::ClientPolicies, group_index::Groups, keys::KeyRing,
     organization_index::Organizations, organizations::are_asked_by, role_index::Roles,
     user_profile::UserProfile,
 };

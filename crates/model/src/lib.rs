@@ -5,6 +5,7 @@
 //! room does not know by name it keeps in `rest`, so that an export gives back what an import brought.
 //! It refuses to touch the clock, randomness, a database or the network.
 
+pub mod admin_event;
 pub mod client;
 pub mod client_scope;
 pub mod clock;
@@ -15,6 +16,7 @@ pub mod event;
 pub mod flow;
 pub mod group;
 pub mod id;
+mod names;
 pub mod organization;
 pub mod realm;
 pub mod required_action;
@@ -23,6 +25,7 @@ pub mod secrets;
 pub mod text;
 pub mod user;
 
+pub use admin_event::{Operation, ResourceType};
 pub use client::{Client, ProtocolMapper};
 pub use client_scope::ClientScope;
 pub use clock::{DurationMs, UnixMs};

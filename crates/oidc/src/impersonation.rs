@@ -9,7 +9,7 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    authority::{Asker, Authority},
+    actor::{Actor, Principal},
     eligibility,
     sessions::{self, Started},
 };
@@ -30,12 +30,12 @@ use crate::{Oidc, backchannel};
 pub async fn sign_in(
     oidc: &Oidc,
     (realm, user): (&Arc<RealmView>, &UserRecord),
-    by: (&Asker, &Authority),
+    by: (&Principal, &Actor),
     origin: &RequestOrigin,
     cookies: &mut CookieJar,
 ) -> Result<(), Error> {
     let (asker, authority) = by;
-    authority.require_user(realm, user)?;
+    authority.require_permissions_of_user(realm, user)?;
     eligibility::check_realm(realm)
         .and_then(|()| eligibility::check_user(realm, user))
         .map_err(|_| Error::Denied("the user may not have a session"))?;

@@ -45,7 +45,7 @@ fn read_new<'a>(given: &'a Object, default_description: Option<&'a str>) -> NewF
 
 /// Tells the realm's events which flow, step or configuration was made.
 pub(super) fn made(id: &FlowId) {
-    keyraft_core::audit::made(id.as_str());
+    crate::context::audit::made(id.as_str());
 }
 
 /// `GET flows`: those that can be bound.

@@ -121,7 +121,7 @@ pub(crate) async fn register(cx: Context) -> Result<Reply, Error> {
     let unknown = || Error::plain("Required Action Provider with given providerId not found");
     let provider = provider.ok_or_else(unknown)?;
     let name = json::text(&given, "name").unwrap_or(&provider.name);
-    keyraft_core::audit::made(&keyraft_crypto::random::uuid());
+    crate::context::audit::made(&keyraft_crypto::random::uuid());
     let registered = cx.core.change_required_actions(&cx.realm, |actions| {
         if actions.iter().any(|action| action.alias == provider.id) {
             return Err(CoreError::Conflict { what: "required action", name: provider.id.clone() });

@@ -1,7 +1,8 @@
 //! The words that filters of events know.
 
+use keyraft_model::{Operation, ResourceType};
+
 static EVENTS: &str = include_str!("kinds.txt");
-static RESOURCES: &str = include_str!("resources.txt");
 
 /// The types of user events.
 pub(crate) fn events() -> impl Iterator<Item = &'static str> {
@@ -10,7 +11,7 @@ pub(crate) fn events() -> impl Iterator<Item = &'static str> {
 
 /// The resource types of admin events.
 pub(crate) fn resources() -> impl Iterator<Item = &'static str> {
-    RESOURCES.lines()
+    ResourceType::ALL.iter().map(|resource| resource.as_str())
 }
 
 /// Whether an event can be of that kind.
@@ -20,10 +21,10 @@ pub(super) fn is_event(word: &str) -> bool {
 
 /// Whether an administrator's event can be about that kind of thing.
 pub(super) fn is_resource(word: &str) -> bool {
-    RESOURCES.lines().any(|known| known == word)
+    ResourceType::from_name(word).is_some()
 }
 
 /// Whether an administrator's event can be of that kind.
 pub(super) fn is_operation(word: &str) -> bool {
-    ["CREATE", "UPDATE", "DELETE", "ACTION"].contains(&word)
+    Operation::from_name(word).is_some()
 }

@@ -65,7 +65,7 @@ fn given(cx: &Context) -> Result<Object, Error> {
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let kind = brokers::kind(found(&cx)?).to_owned();
     let given = given(&cx)?;
-    let made = cx.core.add_broker_mapper(&cx.realm, &given, &cx.authority).await;
+    let made = cx.core.add_broker_mapper(&cx.realm, &given, &cx.actor).await;
     let id = made.map_err(|error| match error {
         CoreError::Conflict { what: "broker mapper", name } => {
             Error::message(format!("Failed to add mapper '{name}' to identity provider [{kind}]."))
@@ -82,7 +82,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     if json::text(&given, "id") != Some(id.as_str()) {
         return Err(Error::confused());
     }
-    cx.core.update_broker_mapper(&cx.realm, &id, &given, &cx.authority).await?;
+    cx.core.update_broker_mapper(&cx.realm, &id, &given, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 

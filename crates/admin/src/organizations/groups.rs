@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, UserRecord, audit, organizations};
+use keyraft_core::{Error as CoreError, UserRecord, groups::GroupInput, organizations};
 use keyraft_model::{Group, GroupId, Organization, UserId};
 use serde_json::Value;
 
@@ -13,7 +13,6 @@ use crate::{
     context::{Context, told},
     error::Error,
     groups::{client_ids, is_named},
-    json::{self, Object},
     query::DEFAULT_MAX,
     reply::Reply,
     representation::{self, GroupShape},
@@ -86,18 +85,18 @@ pub(crate) async fn of_broker(cx: Context) -> Result<Reply, Error> {
 
 /// Makes a group in the organization or in another group of it, or moves one that the representation names by its id.
 async fn make(cx: &Context, parent: &GroupId, taken: &str) -> Result<Option<Group>, Error> {
-    let given: Object = cx.object("GroupRepresentation")?;
-    let name = json::text(&given, "name").filter(|name| !name.trim().is_empty());
+    let input: GroupInput = cx.input()?;
+    let name = input.name.as_deref().filter(|name| !name.trim().is_empty());
     name.ok_or_else(|| Error::message("Group name is missing"))?;
     let refused = |error| match error {
         CoreError::Conflict { .. } => Error::Message(StatusCode::CONFLICT, taken.to_owned()),
         other => other.into(),
     };
-    let Some(id) = json::text(&given, "id").filter(|id| !id.is_empty()) else {
-        let made = cx.core.create_group(&cx.realm, Some(parent), &given).await;
+    let Some(id) = input.id.as_deref().filter(|id| !id.is_empty()) else {
+        let made = cx.core.create_group(&cx.actor, &cx.realm, Some(parent), &input).await;
         return made.map(Some).map_err(refused);
     };
-    let moved = cx.core.move_group(&cx.realm, named(cx, id)?, Some(parent), &cx.authority).await;
+    let moved = cx.core.move_group(&cx.actor, &cx.realm, named(cx, id)?, Some(parent), &input).await;
     moved.map(|()| None).map_err(refused)
 }
 
@@ -149,8 +148,8 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `PUT …/{group-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let group = group(&cx)?;
-    let given = cx.object("GroupRepresentation")?;
-    cx.core.update_group(&cx.realm, group, &given).await.map_err(|error| match error {
+    let input: GroupInput = cx.input()?;
+    cx.core.update_group(&cx.actor, &cx.realm, group, &input).await.map_err(|error| match error {
         CoreError::Conflict { .. } => Error::duplicate(),
         other => other.into(),
     })?;
@@ -160,7 +159,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/{group-id}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let group = group(&cx)?;
-    cx.core.delete_group(&cx.realm, &group.id, &cx.authority).await?;
+    cx.core.delete_group(&cx.actor, &cx.realm, group).await?;
     Ok(Reply::Nothing)
 }
 
@@ -186,8 +185,8 @@ async fn member(cx: &Context) -> Result<(&Group, std::sync::Arc<UserRecord>), Er
     let record = record.ok_or_else(|| missing("User does not exist"))?;
     let shape = GroupShape { full: None, counted: false, access: None };
     told("GroupRepresentation", || representation::group(&cx.realm, group, shape, vec![]));
-    audit::detail("email", record.user.email.as_deref().unwrap_or_default());
-    audit::detail("username", &record.user.username);
+    crate::context::audit::detail("email", record.user.email.as_deref().unwrap_or_default());
+    crate::context::audit::detail("username", &record.user.username);
     Ok((group, record))
 }
 
@@ -201,14 +200,14 @@ pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
         let sentence = "User is already a member of the group".to_owned();
         return Err(Error::Message(StatusCode::CONFLICT, sentence));
     }
-    cx.core.join_group(&cx.realm, &record.user.id, &group.id, &cx.authority).await?;
+    cx.core.join_group(&cx.realm, &record.user.id, &group.id, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE …/{group-id}/members/{userId}`; leaving a group that he is not in changes nothing.
 pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
     let (group, record) = member(&cx).await?;
-    cx.core.leave_group(&cx.realm, &record.user.id, &group.id, &cx.authority).await?;
+    cx.core.leave_group(&cx.realm, &record.user.id, &group.id, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 

@@ -6,7 +6,7 @@
 use http::StatusCode;
 use keyraft_core::{
     action_tokens::ActionToken,
-    authority::Right,
+    actor::Permission,
     organizations::{Asking, Invitations},
 };
 use keyraft_model::{Invitation, InvitationId, Organization, UserId};
@@ -137,7 +137,7 @@ pub(crate) async fn invite_user(cx: Context) -> Result<Reply, Error> {
     let id = id.ok_or_else(|| Error::plain("To invite a member you need to provide the user id"))?;
     let Some(record) = cx.core.user(&cx.realm, &UserId::from(id.as_str())).await? else {
         // Who may not look for users is not told who is none.
-        cx.require(Right::QueryUsers)?;
+        cx.require(Permission::QueryUsers)?;
         return Err(Error::message("User does not exist"));
     };
     let asking = cx.core.invite_user(&cx.realm, organization, &record.user).await?;

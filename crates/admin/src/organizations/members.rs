@@ -1,6 +1,6 @@
 //! `organizations/{org-id}/members`: users who belong to an organization.
 
-use keyraft_core::{Error as CoreError, UserRecord, authority::Right, organizations::Members};
+use keyraft_core::{Error as CoreError, UserRecord, actor::Permission, organizations::Members};
 use keyraft_model::{Organization, User, UserId};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -46,7 +46,7 @@ pub(super) async fn listed(
     members: &[User],
     brief: bool,
 ) -> Result<Reply, Error> {
-    if !cx.authority.has(Right::ViewMembers) {
+    if !cx.actor.has(Permission::ViewMembers) {
         return Ok(Reply::Json(json!([])));
     }
     let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.realm.realm.id, members).await?) };
@@ -78,7 +78,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 /// `GET …/count`: a bare number.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
-    if !cx.authority.has(Right::ViewMembers) {
+    if !cx.actor.has(Permission::ViewMembers) {
         return Ok(Reply::Json(json!(0)));
     }
     let count = cx.core.count_organization_members(&cx.realm, &organization.id).await?;
@@ -116,7 +116,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
     told_of(organization);
     let id = UserId::from(cx.parameter("member-id"));
-    let left = cx.core.leave_organization(&cx.realm, &organization.id, &id, &cx.authority).await;
+    let left = cx.core.leave_organization(&cx.realm, &organization.id, &id, &cx.actor).await;
     left.map_err(|error| match error {
         CoreError::NotFound(_) => Error::no_path(),
         other => other.into(),
@@ -134,6 +134,6 @@ pub(crate) async fn of_member(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn of_user(cx: Context) -> Result<Reply, Error> {
     switched_on(&cx)?;
     let record = user(&cx).await?;
-    let seen = cx.authority.has(Right::ViewOrganizations);
+    let seen = cx.actor.has(Permission::ViewOrganizations);
     Ok(super::listed(&cx, cx.realm.organizations.of_user(&record.user).into_iter().filter(|_| seen)))
 }

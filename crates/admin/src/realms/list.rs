@@ -6,7 +6,7 @@ use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use keyraft_core::{
     Core,
-    authority::{MASTER, Permissions, Right},
+    actor::{MASTER, Permission, Privileges},
     lists::RealmSummary,
 };
 use serde_json::{Value, json};
@@ -19,20 +19,20 @@ const PAGE: usize = 50;
 /// `GET /admin/realms`: the realms that the caller administers, with their settings where the caller may view them.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
-    let permissions = cx.core.permissions(&cx.asker).await?;
-    let own = &cx.asker.realm;
+    let permissions = cx.core.privileges(&cx.principal).await?;
+    let own = &cx.principal.realm;
     let is_master = own.realm.realm == MASTER;
     let all =
         if is_master { cx.core.list_realm_summaries().await? } else { vec![RealmSummary::from(&*own.realm)] };
     // Pages are cut before filtering, because the settings are read by a range of names.
     let administered = |page: &[RealmSummary]| -> Vec<_> {
-        page.iter().filter(|realm| permissions.allows(&realm.id, Right::AnyAdmin)).cloned().collect()
+        page.iter().filter(|realm| permissions.allows(&realm.id, Permission::AnyAdmin)).cloned().collect()
     };
     let mut pages =
         all.chunks(PAGE).map(administered).filter(|page| !page.is_empty()).collect::<Vec<_>>().into_iter();
     let first = pages.next().ok_or_else(Error::forbidden)?;
     if brief || !is_master {
-        let show = |realm: RealmSummary| match (permissions.allows(&realm.id, Right::ViewRealm), brief) {
+        let show = |realm: RealmSummary| match (permissions.allows(&realm.id, Permission::ViewRealm), brief) {
             (true, true) => representation::realm_brief(&realm),
             (true, false) => representation::realm(own),
             (false, _) => name_only(&realm),
@@ -66,10 +66,10 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 /// The full representations of a page.
 async fn whole(
     core: &Core,
-    permissions: &Permissions,
+    permissions: &Privileges,
     page: &[RealmSummary],
 ) -> Result<Vec<Value>, keyraft_core::Error> {
-    let may_view = |realm: &RealmSummary| permissions.allows(&realm.id, Right::ViewRealm);
+    let may_view = |realm: &RealmSummary| permissions.allows(&realm.id, Permission::ViewRealm);
     let viewable: Vec<_> = page.iter().filter(|realm| may_view(realm)).cloned().collect();
     let views = core.list_realm_settings(&viewable).await?;
     let views: HashMap<_, _> = views.iter().map(|view| (&view.realm.id, view)).collect();

@@ -3,7 +3,7 @@
 use http::{StatusCode, header};
 use keyraft_core::{
     ClientView,
-    authority::{AdminRole, Asker, Authority, Right},
+    actor::{Actor, AdminRole, Permission, Principal},
     initial_access::{self, Introduced, RegistrationToken},
 };
 use keyraft_oidc::{
@@ -32,7 +32,7 @@ pub(super) enum Caller {
     /// A client, by its own registration access token.
     Own { id: String, introduced: Introduced, presented: String },
     /// A person with an access token of this realm.
-    Person(Box<Authority>, Asker),
+    Person(Box<Actor>, Principal),
 }
 
 impl Caller {
@@ -71,28 +71,31 @@ impl Caller {
                 if found.realm.realm.id != asked.realm.realm.id {
                     return Err(undecoded());
                 }
-                let asker = Asker {
+                let principal = Principal {
                     realm: found.realm,
                     user: found.user,
                     client: found.client,
                     scopes: found.scopes,
                 };
-                Ok(Self::Person(Box::new(oidc.core.authority(&asker, &asked.realm).await?), asker))
+                Ok(Self::Person(
+                    Box::new(oidc.core.administrator(&principal, &asked.realm).await?),
+                    principal,
+                ))
             }
         }
     }
 
     /// What he may do besides.
-    pub(super) fn authority(&self) -> Authority {
+    pub(super) fn actor(&self, realm: &keyraft_model::RealmId) -> Actor {
         match self {
-            Self::Person(authority, _) => (**authority).clone(),
-            _ => Authority::default(),
+            Self::Person(actor, _) => (**actor).clone(),
+            _ => Actor::registrant(realm),
         }
     }
 
     /// Whether he may read clients that are not his.
     pub(super) fn may_view(&self) -> bool {
-        matches!(self, Self::Person(authority, _) if authority.has(Right::ViewClients))
+        matches!(self, Self::Person(actor, _) if actor.has(Permission::ViewClients))
     }
 
     /// Which policies hold for him.
@@ -101,9 +104,9 @@ impl Caller {
     /// 403 for a person who may not do that.
     pub(super) fn introduced(&self, step: Step) -> Result<Introduced, Error> {
         match self {
-            Self::Person(authority, _) => {
-                let creates = step == Step::Create && authority.roles().has(AdminRole::CreateClient);
-                if creates || authority.has(Right::ManageClients) {
+            Self::Person(actor, _) => {
+                let creates = step == Step::Create && actor.roles().has(AdminRole::CreateClient);
+                if creates || actor.has(Permission::ManageClients) {
                     Ok(Introduced::Authenticated)
                 } else {
                     Err(forbidden())
@@ -122,7 +125,7 @@ impl Caller {
     pub(super) fn check(&self, client: Option<&ClientView>, step: Step) -> Result<(), Error> {
         match self {
             Self::Person(..) if step == Step::View && self.may_view() => Ok(()),
-            Self::Person(authority, _) if step != Step::View && authority.has(Right::ManageClients) => Ok(()),
+            Self::Person(actor, _) if step != Step::View && actor.has(Permission::ManageClients) => Ok(()),
             Self::Person(..) => Err(forbidden()),
             Self::Initial { .. } if step == Step::View => {
                 Err(invalid_token("Not initial access token allowed"))

@@ -26,7 +26,7 @@ impl Desk {
         given: &mut Given,
     ) -> Result<(Updater, Effects), Error> {
         let source = match caller {
-            Caller::Person(_, asker) => Source::AccessToken(asker),
+            Caller::Person(_, principal) => Source::AccessToken(principal),
             Caller::Initial { .. } => Source::InitialAccessToken,
             Caller::Own { .. } if stored.is_some() => Source::RegistrationAccessToken,
             // Another client's token authorizes no registration, so it must not evade the policies for anonymous ones.

@@ -209,7 +209,7 @@ async fn trusted_hosts(policy: &Component, from: IpAddr, client: &Rest) -> Verdi
     let stray = addresses.iter().find(|address| {
         let host = url::Url::parse(address).ok().and_then(|url| url.host_str().map(str::to_owned));
         match host {
-            Some(host) => !hosts.iter().any(|trusted| covers(trusted, &host)),
+            Some(host) => !hosts.iter().any(|trusted| has_all_permissions_of(trusted, &host)),
             // Relative ones stand below the root URL, which is among them.
             None => !address.starts_with('/'),
         }
@@ -221,7 +221,7 @@ async fn trusted_hosts(policy: &Component, from: IpAddr, client: &Rest) -> Verdi
 }
 
 /// Whether a host is the trusted one, or below a trusted domain (`*.example.com`).
-fn covers(trusted: &str, host: &str) -> bool {
+fn has_all_permissions_of(trusted: &str, host: &str) -> bool {
     match trusted.strip_prefix("*.") {
         Some(domain) => {
             host.len() > domain.len()
@@ -257,8 +257,14 @@ mod tests {
 
     #[test]
     fn a_trusted_domain_covers_what_is_below_it() {
-        assert!(covers("app.example", "APP.example") && covers("*.example", "a.b.example"));
-        assert!(!covers("*.example", "example") && !covers("*.example", "badexample"));
+        assert!(
+            has_all_permissions_of("app.example", "APP.example")
+                && has_all_permissions_of("*.example", "a.b.example")
+        );
+        assert!(
+            !has_all_permissions_of("*.example", "example")
+                && !has_all_permissions_of("*.example", "badexample")
+        );
     }
 
     #[tokio::test]

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     RealmView,
-    authority::{Authority, Right},
+    actor::{Actor, Permission},
     realms::MASKED,
 };
 use keyraft_model::{Client, ClientScope, ProtocolMapper, ScopeId};
@@ -21,7 +21,7 @@ pub(crate) struct Reach {
 
 /// A client as Keycloak's `ClientRepresentation`. A secret that would open more authority than the caller has
 /// is masked; a public client's is not shown at all.
-pub(crate) fn client(realm: &RealmView, client: &Client, by: &Authority, reach: Reach) -> Members {
+pub(crate) fn client(realm: &RealmView, client: &Client, by: &Actor, reach: Reach) -> Members {
     let mut shown = plain(client);
     let names = |ids: &[ScopeId]| {
         realm.scopes_of(ids).map(|scope| Value::from(scope.name.clone())).collect::<Vec<_>>()
@@ -45,11 +45,11 @@ pub(crate) fn client(realm: &RealmView, client: &Client, by: &Authority, reach: 
             *value = MASKED.into();
         }
     }
-    let manage = by.has(Right::ManageClients) && !reach.is_management;
+    let manage = by.has(Permission::ManageClients) && !reach.is_management;
     put(
         &mut shown,
         "access",
-        json!({"view": by.has(Right::ViewClients), "configure": manage, "manage": manage}),
+        json!({"view": by.has(Permission::ViewClients), "configure": manage, "manage": manage}),
     );
     shown
 }

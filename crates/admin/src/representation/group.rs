@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use keyraft_core::{
     RealmView,
-    authority::{Authority, Right},
+    actor::{Actor, Permission},
 };
 use keyraft_model::{ClientUuid, Group};
 use serde_json::{Map, Value, json};
@@ -19,7 +19,7 @@ pub(crate) struct GroupShape<'a> {
     /// How many groups stand in it.
     pub(crate) counted: bool,
     /// What the caller may do with it.
-    pub(crate) access: Option<&'a Authority>,
+    pub(crate) access: Option<&'a Actor>,
 }
 
 /// A group as Keycloak's `GroupRepresentation`, with the given groups in it.
@@ -68,11 +68,11 @@ fn role_names(
     (of_realm, of_clients)
 }
 
-fn access(by: &Authority) -> Value {
-    let (view, manage) = (by.has(Right::ViewGroups), by.has(Right::ManageUsers));
+fn access(by: &Actor) -> Value {
+    let (view, manage) = (by.has(Permission::ViewGroups), by.has(Permission::ManageUsers));
     json!({
         "view": view,
-        "viewMembers": by.has(Right::ViewUsers),
+        "viewMembers": by.has(Permission::ViewUsers),
         "manageMembers": manage,
         "manage": manage,
         "manageMembership": manage,

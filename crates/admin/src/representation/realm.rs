@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     RealmView,
-    authority::{Authority, Right},
+    actor::{Actor, Permission},
     lists::RealmSummary,
     realms::MASKED,
 };
@@ -49,11 +49,11 @@ pub(crate) fn realm_brief(realm: &RealmSummary) -> Value {
 }
 
 /// What an administrator sees of his realm who may not view its settings.
-pub(crate) fn realm_outline(realm: &Realm, by: &Authority) -> Value {
+pub(crate) fn realm_outline(realm: &Realm, by: &Actor) -> Value {
     let mut shown = Members::new();
     put(&mut shown, "realm", realm.realm.as_str());
     put_some(&mut shown, "displayName", realm.display_name.clone());
-    if by.has(Right::ViewUsers) {
+    if by.has(Permission::ViewUsers) {
         put(&mut shown, "registrationEmailAsUsername", realm.registration_email_as_username);
     }
     put(&mut shown, "bruteForceProtected", realm.brute_force_protected);

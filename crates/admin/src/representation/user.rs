@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     RealmView,
-    authority::{Authority, Right},
+    actor::{Actor, Permission},
     eligibility,
     user_profile::Editor,
 };
@@ -40,14 +40,14 @@ pub(crate) fn user(realm: &RealmView, user: &User, totp: Option<bool>) -> Member
 }
 
 /// What the caller may do with a user.
-pub(crate) fn access(by: &Authority) -> Value {
-    let manage = by.has(Right::ManageUsers);
+pub(crate) fn access(by: &Actor) -> Value {
+    let manage = by.has(Permission::ManageUsers);
     json!({
         "manageGroupMembership": manage,
         "resetPassword": manage,
-        "view": by.has(Right::ViewUsers),
+        "view": by.has(Permission::ViewUsers),
         "mapRoles": manage,
-        "impersonate": by.has(Right::Impersonate),
+        "impersonate": by.has(Permission::Impersonate),
         "manage": manage,
     })
 }

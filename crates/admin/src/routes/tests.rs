@@ -1,6 +1,6 @@
 //! The table as a whole: no row twice, Keycloak's answers where none fits, and who may.
 
-use keyraft_core::authority::{AdminRole, AdminRoles};
+use keyraft_core::actor::{AdminRole, AdminRoles};
 
 use super::*;
 
@@ -54,17 +54,18 @@ fn each_admin_role_may_do_what_it_may_on_the_original() {
         let (request, allowed) = line.split_once(" = ").expect("a line of the matrix");
         let (method, text) = request.split_once(' ').expect("method and path");
         // What the realm list and the server's facts show is decided by the operation itself.
-        let right = if text.starts_with("/admin/") { Right::AnyAdmin } else { row(method, text).right };
+        let permission =
+            if text.starts_with("/admin/") { Permission::AnyAdmin } else { row(method, text).permission };
         for role in AdminRole::ALL {
             let expected = match allowed {
                 "." => true,
                 "*" => role != AdminRole::Impersonation,
                 names => names.split(' ').any(|name| name == role.name()),
             };
-            assert_eq!(right.allows(held(role)), expected, "{request} by {}", role.name());
+            assert_eq!(permission.allows(held(role)), expected, "{request} by {}", role.name());
             checked += 1;
         }
-        assert_eq!(right.allows(AdminRoles::default()), allowed == ".", "{request} by nobody");
+        assert_eq!(permission.allows(AdminRoles::default()), allowed == ".", "{request} by nobody");
     }
     assert!(checked > 1_400, "{checked}");
 }
@@ -83,9 +84,9 @@ fn what_takes_two_admin_roles_takes_both() {
     ];
     for (request, one, other) in pairs {
         let (method, text) = request.split_once(' ').expect("method and path");
-        let right = row(method, text).right;
-        assert!(right.allows([one, other].into_iter().collect()), "{request}");
-        assert!(!right.allows(held(one)) && !right.allows(held(other)), "{request}");
+        let permission = row(method, text).permission;
+        assert!(permission.allows([one, other].into_iter().collect()), "{request}");
+        assert!(!permission.allows(held(one)) && !permission.allows(held(other)), "{request}");
     }
 }
 
@@ -119,7 +120,7 @@ fn every_write_was_judged_by_what_it_can_give() {
     for route in all().filter(is_write).filter(|route| route.module != "unbuilt") {
         let row = format!("{} {}", route.method, route.path);
         match judged.remove(row.as_str()) {
-            Some("manage-realm") => assert_eq!(route.right, Right::ManageRealm, "{row}"),
+            Some("manage-realm") => assert_eq!(route.permission, Permission::ManageRealm, "{row}"),
             Some("gives" | "gives nothing") => {}
             other => panic!("{row} was not judged: {other:?}"),
         }

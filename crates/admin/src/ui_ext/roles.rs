@@ -88,7 +88,7 @@ pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
         role.client.is_some()
             && !held.given.contains(&role.id)
             && role.name.to_lowercase().contains(&search)
-            && cx.authority.may_give(&cx.realm, &role.id)
+            && cx.actor.may_grant(&cx.realm, &role.id)
     };
     let free = cx.realm.roles.iter().filter(is_free).collect();
     Ok(Reply::Json(page.of(rows(&cx, free).await?).into()))
@@ -132,6 +132,6 @@ pub(crate) async fn delete(mut cx: Context) -> Result<Reply, Error> {
         Holder::Scope(scope) => RolesOf::Scope(scope),
         Holder::Role(role) => RolesOf::Role(role),
     };
-    cx.core.take_roles(&cx.realm, from, &roles, &cx.authority).await?;
+    cx.core.take_roles(&cx.realm, from, &roles, &cx.actor).await?;
     Ok(Reply::Nothing)
 }

@@ -12,7 +12,7 @@ mod sessions;
 use axum::body::Bytes;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
-use keyraft_core::authority::Asker;
+use keyraft_core::actor::Principal;
 use keyraft_core::{Core, Error};
 use keyraft_model::Event;
 use keyraft_oidc::Oidc;
@@ -159,13 +159,13 @@ async fn enter(oidc: &Oidc, ask: Ask) -> Result<Call, Refusal> {
     }
     let account = oidc.core.client(&realm, ACCOUNT).await?.filter(|client| client.client.enabled);
     let account = account.ok_or_else(|| Refusal::Plain(StatusCode::NOT_FOUND, SWITCHED_OFF.to_owned()))?;
-    let asker = Asker {
+    let principal = Principal {
         realm: bearer.realm.clone(),
         user: bearer.user.clone(),
         client: bearer.client.clone(),
         scopes: bearer.scopes.clone(),
     };
-    let roles = asker.roles();
+    let roles = principal.roles();
     let held = roles.iter().filter_map(|id| realm.roles.find(id));
     let of_account = held.filter(|role| role.client.as_ref() == Some(&account.client.id));
     let roles: Vec<String> = of_account.map(|role| role.name.clone()).collect();

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use super::{config, list, list_mut};
 use crate::{
-    Core, Error, RealmView, audit,
-    authority::Authority,
+    Core, Error, RealmView,
+    actor::Actor,
     groups::may_join,
     overlay::{fits, text},
 };
@@ -47,7 +47,7 @@ impl Core {
         &self,
         view: &RealmView,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<String, Error> {
         let needed = |name: &'static str| {
             text(given, name).ok_or_else(|| Error::Conflict { what: "row", name: name.to_owned() })
@@ -55,12 +55,12 @@ impl Core {
         let (name, alias) = (needed("name")?, needed("identityProviderAlias")?);
         needed("identityProviderMapper")?;
         fits("name", name, 255)?;
-        self.may_map_people(view, given, by).await?;
+        self.may_map_people(view, given, actor).await?;
         let id = text(given, "id").filter(|id| !id.is_empty()).map(str::to_owned);
         let id = id.unwrap_or_else(keyraft_crypto::random::uuid);
         fits("id", &id, 36)?;
-        audit::made(&id);
-        self.change_realm(view, |realm| {
+        // TODO-AUDIT audit::made(&id);
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             let is_taken = mappers_of(realm, alias).any(|other| text(other, "name") == Some(name))
                 || find_mapper(realm, &id).is_some();
             if is_taken {
@@ -82,10 +82,10 @@ impl Core {
         view: &RealmView,
         id: &str,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
-        self.may_map_people(view, given, by).await?;
-        self.change_realm(view, |realm| {
+        self.may_map_people(view, given, actor).await?;
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             let found = list_mut(realm, MAPPERS)?.iter_mut().find(|mapper| mapper["id"] == id);
             *found.ok_or(Error::NotFound("mapper"))? = stored(given, id).into();
             Ok(())
@@ -99,7 +99,7 @@ impl Core {
     /// [`Error::NotFound`].
     pub async fn remove_broker_mapper(&self, view: &RealmView, id: &str) -> Result<(), Error> {
         find_mapper(&view.realm, id).ok_or(Error::NotFound("mapper"))?;
-        self.change_realm(view, |realm| {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             list_mut(realm, MAPPERS)?.retain(|mapper| mapper["id"] != id);
             Ok(())
         })
@@ -111,19 +111,19 @@ impl Core {
         &self,
         view: &RealmView,
         given: &Rest,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let config = config(given);
         let named = |name: &str| config.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
         if let Some(name) = named("role")
             && let Some(role) = self.role_by_spelling(view, name).await?
-            && !by.may_give(view, &role)
+            && !actor.may_grant(view, &role)
         {
             return Err(Error::Denied("a mapper gives a role with more authority than its maker has"));
         }
         if let Some(path) = named("group")
             && let Some(group) = view.groups.find_by_path(path)
-            && !may_join(view, &group.id, by)
+            && !may_join(view, &group.id, actor)
         {
             return Err(Error::Denied("a mapper gives a group with more authority than its maker has"));
         }

@@ -112,7 +112,7 @@ impl Core {
         let profiles = objects(given, "profiles").map(profile).collect::<Result<Vec<_>, _>>()?;
         let kept = json!({"profiles": profiles});
         stored::profiles(Some(&kept)).map_err(|why| invalid("client policies", why))?;
-        self.change_realm(view, |realm| {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             realm.rest.insert("clientProfiles".into(), kept.clone());
             Ok(())
         })
@@ -143,7 +143,7 @@ impl Core {
             .collect::<Result<Vec<_>, _>>()?;
         let kept = json!({"policies": policies});
         stored::policies(Some(&kept)).map_err(|why| invalid("client policies", why))?;
-        self.change_realm(view, |realm| {
+        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
             realm.rest.insert("clientPolicies".into(), kept.clone());
             for problem in unenforced(realm) {
                 tracing::warn!(realm = realm.realm, problem, "part of a client policy is not built");

@@ -6,7 +6,7 @@ use keyraft_model::{Client, Rest};
 use serde_json::Value;
 
 use super::{ClientChange, Context, Effects, Event, Violation, conditions::Condition, proposal::Proposal};
-use crate::{Core, Error, RealmView, authority::Asker, authz, clients};
+use crate::{Core, Error, RealmView, actor::Principal, authz, clients};
 
 /// The timeout for resolving the host names of all conditions.
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -15,9 +15,9 @@ const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, Debug)]
 pub enum Source<'a> {
     /// With an access token at the admin API.
-    AdminApi(&'a Asker),
+    AdminApi(&'a Principal),
     /// With an access token at the registration endpoint.
-    AccessToken(&'a Asker),
+    AccessToken(&'a Principal),
     /// With an initial access token.
     InitialAccessToken,
     /// With the client's registration access token.

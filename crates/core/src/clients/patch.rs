@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{changed_client, fresh};
 use crate::{
     ClientView, Core, Error, RealmView,
-    authority::Authority,
+    actor::Actor,
     client_policies::{Updater, Violation},
     merge_patch::{difference, fields, merge, removed, require_kept, without},
     overlay::invalid,
@@ -39,7 +39,7 @@ impl Core {
         realm: &RealmView,
         view: &ClientView,
         patch: &Rest,
-        by: &Authority,
+        actor: &Actor,
         updater: Option<&Updater>,
     ) -> Result<Result<(), Violation>, Error> {
         require_kept(patch, "clientId")?;
@@ -52,7 +52,9 @@ impl Core {
                 .map_err(|violation| invalid("client", violation.description))?;
             changed_client(realm, &base, &update, now)
         };
-        self.update_client_with(realm, view, patch.contains_key("protocolMappers"), &change, by).await.map(Ok)
+        self.update_client_with(realm, view, patch.contains_key("protocolMappers"), &change, actor)
+            .await
+            .map(Ok)
     }
 }
 
@@ -71,7 +73,7 @@ fn as_update(
     let mut defaults = fields(&fresh("", ClientUuid::default()))?;
     defaults.insert("protocolMappers".to_owned(), json!([]));
     wanted.extend(removed(patch).filter_map(|name| defaults.shift_remove_entry(name)));
-    if let Some(Err(violation)) = updater.map(|by| by.check_proposal(realm, Some(&base), &mut wanted)) {
+    if let Some(Err(violation)) = updater.map(|actor| actor.check_proposal(realm, Some(&base), &mut wanted)) {
         return Ok(Err(violation));
     }
     let mut update = difference(&before, &wanted);
@@ -79,6 +81,6 @@ fn as_update(
     update.extend(wanted.shift_remove_entry(NODES));
     // Otherwise an update of the redirect URIs would derive web origins from them.
     update.entry("webOrigins").or_insert_with(|| json!(base.web_origins));
-    let checked = updater.map_or(Ok(()), |by| by.check_result(realm, Some(&base), &update));
+    let checked = updater.map_or(Ok(()), |actor| actor.check_result(realm, Some(&base), &update));
     Ok(checked.map(|()| (base, update)))
 }

@@ -8,7 +8,7 @@ use keyraft_store::{
 };
 
 use super::{WHAT, of_broker};
-use crate::{Core, Error, RealmView, authority::Authority, brokers};
+use crate::{Core, Error, RealmView, actor::Actor, brokers};
 
 /// The point at which the next transaction continues.
 enum Step {
@@ -28,9 +28,9 @@ impl Core {
         &self,
         view: &RealmView,
         id: &OrganizationId,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
-        self.require_managed_members(view, id, by).await?;
+        self.require_managed_members(view, id, actor).await?;
         let realm = &view.realm.id;
         let mut next = Some(Step::Dependents(Cursor::default()));
         while let Some(step) = next.take() {

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     Core, Error, RealmView,
-    authority::Authority,
+    actor::Actor,
     contents::default_settings,
     merge_patch::{difference, fields, merge, removed, require_kept, without},
 };
@@ -38,10 +38,10 @@ impl Core {
     ///
     /// # Errors
     /// As [`Core::update_realm`].
-    pub async fn patch_realm(&self, view: &RealmView, patch: &Rest, by: &Authority) -> Result<(), Error> {
+    pub async fn patch_realm(&self, view: &RealmView, patch: &Rest, actor: &Actor) -> Result<(), Error> {
         require_kept(patch, "realm")?;
         let update = as_update(&view.realm, patch)?;
-        self.update_realm_with(view, &update, &|stored| patched(stored, patch), by).await
+        self.update_realm_with(view, &update, &|stored| patched(stored, patch), actor).await
     }
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::{
     Core, Error, RealmView, UserRecord,
-    authority::Authority,
+    actor::Actor,
     merge_patch::{fields, merge, removed, require_kept},
     user_profile::{self, ROOT},
 };
@@ -20,11 +20,11 @@ impl Core {
         realm: &RealmView,
         record: &UserRecord,
         patch: &Rest,
-        by: &Authority,
+        actor: &Actor,
         ip: &str,
     ) -> Result<(), Error> {
         require_kept(patch, "username")?;
-        self.update_user_with(realm, record, &|stored| as_update(stored, patch), by, ip).await
+        self.update_user_with(realm, record, &|stored| as_update(stored, patch), actor, ip).await
     }
 }
 

@@ -1,13 +1,7 @@
 //! Deleting an entity that more users refer to than one transaction handles.
 
-use keyraft_core::{
-    Core,
-    audit::{self, Audit, Shape},
-    authority::Authority,
-    events::AdminFilter,
-    import::partial::IfExists,
-};
-use keyraft_model::{AdminEvent, Group, Membership, Organization, RealmId, Role, User};
+use keyraft_core::{Core, actor::Actor, events::AdminFilter, import::partial::IfExists};
+use keyraft_model::{Group, Membership, Organization, RealmId, Role, User};
 use keyraft_store::{
     RolesOf, UserQuery,
     dependents::BATCH,
@@ -18,7 +12,7 @@ use keyraft_store::{
 };
 use serde_json::json;
 
-use crate::support::{Folder, Place, fill, node, stop, store};
+use crate::support::{Folder, Place, audited_administrator, fill, node, stop, store};
 
 const USERS: usize = BATCH as usize + 10;
 
@@ -57,15 +51,15 @@ async fn large_role_group_and_organization_are_deleted_with_one_event() {
     let folder = Folder::new();
     for place in Place::each(&folder) {
         let core = node(&place, &folder.join(place.name()), None).await;
-        let (id, by) = (&RealmId::from("lab"), Authority::default());
+        let (id, by) = (&RealmId::from("lab"), Actor::system());
         crowd(&core, id).await;
+        let audited = audited_administrator(&core).await;
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         let role = realm.roles.find_by_name(None, "role").expect("is there");
-        let event = AdminEvent { id: "1".into(), realm_id: id.clone(), ..AdminEvent::default() };
+        let group = realm.groups.find(&"group".into()).expect("exists");
 
-        let deletion = core.delete_role(&realm, role, &by);
-        audit::around(Audit::new(event, Shape::default()), deletion).await.expect("deletes");
-        core.delete_group(&realm, &"group".into(), &by).await.expect("deletes");
+        core.delete_role(&realm, role, &by).await.expect("deletes");
+        core.delete_group(&audited, &realm, group).await.expect("deletes");
         core.delete_organization(&realm, &"org".into(), &by).await.expect("deletes");
 
         let db = &core.store;
@@ -76,7 +70,11 @@ async fn large_role_group_and_organization_are_deleted_with_one_event() {
         assert_eq!(groups::count_members(db, id, &"group".into()).await.expect("counts"), 0);
         assert_eq!(organizations::count_members(db, id, &"org".into()).await.expect("counts"), 0);
         let left = users::count(db, id, &UserQuery::default()).await.expect("counts");
-        assert_eq!(usize::try_from(left), Ok(USERS - MANAGED - 10));
+        assert_eq!(
+            usize::try_from(left),
+            Ok(USERS - MANAGED - 10 + 1),
+            "the unmanaged members and the administrator"
+        );
         assert_eq!(core.list_admin_events(id, &AdminFilter::default(), 0, 9).await.expect("reads").len(), 1);
         stop(core).await;
     }
@@ -88,7 +86,7 @@ async fn a_role_imported_with_its_old_id_is_not_held_by_cached_users() {
     let place = Place::File(folder.join("k.db"));
     fill(&store(&place).await).await;
     let core = node(&place, &folder.join("node"), None).await;
-    let (id, alice, by) = (&RealmId::from("lab"), &"alice".into(), Authority::default());
+    let (id, alice, by) = (&RealmId::from("lab"), &"alice".into(), Actor::system());
     let role = Role { id: "role".into(), name: "role".into(), ..Role::default() };
     let granted = core.store.write(async |tx| {
         roles::insert(&tx, id, &role).await?;

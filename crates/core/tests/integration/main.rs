@@ -7,6 +7,7 @@ mod exports;
 mod jobs;
 #[path = "../../../../tests/fixtures/leaves.rs"]
 mod leaves;
+mod permissions;
 mod races;
 mod realms;
 mod rows;

@@ -2,7 +2,8 @@
 
 use keyraft_core::{
     Core, Error,
-    authority::Authority,
+    actor::Actor,
+    groups::GroupInput,
     mappers::{MapperOwner, mapper_of},
 };
 use keyraft_model::{Rest, User, UserId};
@@ -34,7 +35,7 @@ async fn alice(core: &Core) -> User {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_switch_brings_no_old_address_back() {
     each_database(async |core| {
-        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Authority::default());
+        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
         let id = UserId::from("alice");
         for round in 0..ROUNDS {
             let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
@@ -59,7 +60,7 @@ async fn a_switch_brings_no_old_address_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_person_keeps_what_he_did_not_type() {
     each_database(async |core| {
-        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Authority::default());
+        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
         let id = UserId::from("alice");
         for round in 0..ROUNDS {
             let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
@@ -91,7 +92,7 @@ async fn a_person_keeps_what_he_did_not_type() {
 #[tokio::test(flavor = "multi_thread")]
 async fn of_two_equal_mappers_one_is_added() {
     each_database(async |core| {
-        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Authority::default());
+        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
         let scope = object(&json!({"name": "office", "protocol": "openid-connect"}));
         let scope = core.create_client_scope(&realm, &scope).await.expect("makes");
         let realm = core.realm("lab").await.expect("reads").expect("is there");
@@ -141,17 +142,18 @@ async fn a_description_undoes_no_new_name() {
 #[tokio::test(flavor = "multi_thread")]
 async fn two_groups_never_stand_in_each_other() {
     each_database(async |core| {
-        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Authority::default());
+        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
         for round in 0..ROUNDS {
             let made = async |name: &str| {
-                let given = object(&json!({"name": format!("{name}{round}")}));
-                core.create_group(&realm, None, &given).await.expect("makes")
+                let input = GroupInput { name: Some(format!("{name}{round}")), ..GroupInput::default() };
+                core.create_group(&by, &realm, None, &input).await.expect("makes")
             };
+            let input = GroupInput::default();
             let (a, b) = (made("a").await, made("b").await);
 
             let done = tokio::join!(
-                core.move_group(&realm, &a, Some(&b.id), &by),
-                core.move_group(&realm, &b, Some(&a.id), &by),
+                core.move_group(&by, &realm, &a, Some(&b.id), &input),
+                core.move_group(&by, &realm, &b, Some(&a.id), &input),
             );
 
             let refused = if done.0.is_ok() { done.1 } else { done.0 };

@@ -10,7 +10,9 @@ use std::{
 
 use keyraft_cluster::Cluster;
 use keyraft_core::{
-    Core, changes,
+    Core, RealmView,
+    actor::{Actor, Principal},
+    changes,
     copies::Copies,
     jobs,
     loops::Pulse,
@@ -19,8 +21,8 @@ use keyraft_core::{
     seal::{self, Opened},
 };
 use keyraft_crypto::{password::Hasher, seal::MasterKeys};
-use keyraft_model::{Client, Realm, User};
-use keyraft_store::{Db, Settings, clients, realms, users};
+use keyraft_model::{Client, Realm, Role, User};
+use keyraft_store::{Db, RolesOf, Settings, clients, realms, role_lists, roles, users};
 
 /// A folder that goes when the test does.
 pub(crate) struct Folder(pub(crate) PathBuf);
@@ -146,6 +148,47 @@ pub(crate) async fn fill(store: &Db) {
     store.write(async |tx| clients::insert(&tx, &realm.id, &shop).await).await.expect("inserts");
     let alice = User { id: "alice".into(), username: "alice".into(), enabled: true, ..User::default() };
     store.write(async |tx| users::insert(&tx, &realm.id, &alice, true).await).await.expect("inserts");
+}
+
+/// The user with that id, signed in through a client with full scope.
+pub(crate) async fn principal(core: &Core, realm: &Arc<RealmView>, user: &str) -> Principal {
+    let user = core.user(realm, &user.into()).await.expect("reads").expect("exists");
+    let client = Client { id: "cli".into(), full_scope_allowed: true, ..Client::default() };
+    let client = Arc::new(keyraft_core::ClientView { client, ver: 0, scope_mappings: Vec::new() });
+    Principal { realm: Arc::clone(realm), user, client, scopes: Vec::new() }
+}
+
+/// The actor for the user with that id in their own realm.
+pub(crate) async fn administrator(core: &Core, realm: &Arc<RealmView>, user: &str) -> Actor {
+    core.administrator(&principal(core, realm, user).await, realm).await.expect("resolves")
+}
+
+/// Enables admin events in the realm `lab`, and adds the user `admin` with `manage-users` and `manage-realm`.
+pub(crate) async fn audited_administrator(core: &Core) -> Actor {
+    let id = &keyraft_model::RealmId::from("lab");
+    let client =
+        Client { id: "management".into(), client_id: "realm-management".into(), ..Client::default() };
+    let user = User { id: "admin".into(), username: "admin".into(), enabled: true, ..User::default() };
+    let written = core.store.write(async |tx| {
+        let mut found = realms::find(&tx, id).await?.expect("exists");
+        found.value.rest.insert("adminEventsEnabled".into(), true.into());
+        realms::update(&tx, &found.value, found.ver).await?;
+        clients::insert(&tx, id, &client).await?;
+        users::insert(&tx, id, &user, true).await?;
+        for name in ["manage-users", "manage-realm"] {
+            let role = Role {
+                id: name.into(),
+                name: name.into(),
+                client: Some(client.id.clone()),
+                ..Role::default()
+            };
+            roles::insert(&tx, id, &role).await?;
+            role_lists::add(&tx, id, RolesOf::User(&user.id), &[role.id]).await?;
+        }
+        Ok::<_, keyraft_store::Error>(())
+    });
+    written.await.expect("writes");
+    administrator(core, &core.realm("lab").await.expect("reads").expect("exists"), "admin").await
 }
 
 /// Waits for something that is to come true within `limit`; says how long it took.

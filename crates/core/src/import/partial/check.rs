@@ -5,7 +5,7 @@ use keyraft_model::ClientUuid;
 use super::{Built, Plan};
 use crate::{
     Core, Error, RealmView,
-    authority::{Authority, MASTER},
+    actor::{Actor, MASTER},
     groups::{may_delete, may_join},
 };
 
@@ -15,30 +15,31 @@ impl Core {
         &self,
         view: &RealmView,
         plan: &Plan,
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         for id in plan.users.iter().filter_map(|planned| planned.replaces.as_ref()) {
             let record = self.user(view, id).await?.ok_or(Error::NotFound("user"))?;
-            if !by.covers_user(view, &record) {
+            if !actor.has_all_permissions_of_user(view, &record) {
                 return Err(Error::Denied("a replaced user has more authority than the caller"));
             }
         }
         for id in plan.clients.iter().filter_map(|planned| planned.replaces.as_ref()) {
             let found = self.client_by_id(view, id).await?.ok_or(Error::NotFound("client"))?;
-            let covers_roles = by.covers(view, view.roles.of(Some(id)).map(|role| &role.id));
+            let covers_roles =
+                actor.has_all_permissions_of(view, view.roles.of(Some(id)).map(|role| &role.id));
             if !covers_roles
                 || self.is_management(view, id).await?
-                || !self.covers_client(view, &found.client, by).await?
+                || !self.has_all_permissions_of_client(view, &found.client, actor).await?
             {
                 return Err(Error::Denied("a replaced client has more authority than the caller"));
             }
         }
         for id in plan.groups.iter().filter_map(|planned| planned.replaces.as_ref()) {
-            may_delete(view, id, by)?;
+            may_delete(view, id, actor)?;
         }
         let roles = plan.realm_roles.iter().chain(plan.client_roles.iter().map(|(_, planned)| planned));
         for id in roles.filter_map(|planned| planned.replaces.as_ref()) {
-            if by.is_admin_role(id) || *id == view.realm.default_role || !by.may_give(view, id) {
+            if actor.is_admin_role(id) || *id == view.realm.default_role || !actor.may_grant(view, id) {
                 return Err(Error::Denied("a role that a realm cannot be without is not replaced"));
             }
         }
@@ -51,7 +52,7 @@ impl Core {
         view: &RealmView,
         built: &Built,
         client_id_of: &[(String, ClientUuid)],
-        by: &Authority,
+        actor: &Actor,
     ) -> Result<(), Error> {
         let denied = || Err(Error::Denied("the import gives more authority than the caller has"));
         let management = self.management_clients(view).await?;
@@ -61,18 +62,18 @@ impl Core {
             let is_of_master = view.realm.realm == MASTER
                 && role.client.is_none()
                 && matches!(role.name.as_str(), "admin" | "create-realm");
-            if is_of_management || is_of_master || !by.covers(view, &role.composites) {
+            if is_of_management || is_of_master || !actor.has_all_permissions_of(view, &role.composites) {
                 return denied();
             }
         }
         for group in &built.groups {
-            if !by.covers(view, &group.roles) {
+            if !actor.has_all_permissions_of(view, &group.roles) {
                 return denied();
             }
         }
         for user in &built.users {
-            let may_join = user.groups.iter().all(|group| may_join(view, group, by));
-            if !by.covers(view, &user.roles) || !may_join {
+            let may_join = user.groups.iter().all(|group| may_join(view, group, actor));
+            if !actor.has_all_permissions_of(view, &user.roles) || !may_join {
                 return denied();
             }
         }
@@ -80,17 +81,17 @@ impl Core {
             // A client of that name would stand for a realm.
             let id = &entry.client.client_id;
             if client_id_of.iter().all(|(other, _)| other != id)
-                && (id == crate::authority::REALM_MANAGEMENT
+                && (id == crate::actor::REALM_MANAGEMENT
                     || (view.realm.realm == MASTER && id.ends_with("-realm")))
             {
                 return denied();
             }
             for mapper in &entry.client.protocol_mappers {
-                self.may_map(view, mapper, by).await?;
+                self.may_map(view, mapper, actor).await?;
             }
         }
         for mapper in &built.broker_mappers {
-            self.may_map_people(view, mapper, by).await?;
+            self.may_map_people(view, mapper, actor).await?;
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! The permissions that a caller holds over all realms.
+//! The privileges that a caller holds over all realms.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -7,15 +7,26 @@ use std::{
 
 use keyraft_model::RealmId;
 
-use super::{AdminRole, AdminRoles, Asker, Power, Right};
+use super::{AdminRole, AdminRoles, Permission, Principal};
 use crate::{ClientView, UserRecord};
 
 /// The number of callers whose permissions a realm remembers.
 const CALLERS: usize = 16;
 
-/// A caller's permissions over every realm. Cheap to clone.
+/// The meaning of one admin role.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Privilege {
+    /// An admin role over a realm.
+    Over(RealmId, AdminRole),
+    /// `create-realm` in `master`.
+    CreateRealm,
+    /// `admin` in `master`: every permission in every present and future realm.
+    Everything,
+}
+
+/// A caller's privileges over every realm. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct Permissions {
+pub struct Privileges {
     by_realm: Arc<HashMap<RealmId, AdminRoles>>,
     /// The realm over which the caller counts as `realm-admin` because they have all its other roles.
     complete: Option<RealmId>,
@@ -23,29 +34,29 @@ pub struct Permissions {
     has_everything: bool,
 }
 
-impl FromIterator<Power> for Permissions {
-    fn from_iter<T: IntoIterator<Item = Power>>(powers: T) -> Self {
+impl FromIterator<Privilege> for Privileges {
+    fn from_iter<T: IntoIterator<Item = Privilege>>(privileges: T) -> Self {
         let (mut all, mut by_realm) = (Self::default(), HashMap::<RealmId, AdminRoles>::new());
-        for power in powers {
-            match power {
-                Power::Over(realm, role) => by_realm.entry(realm).or_default().insert(role),
-                Power::CreateRealm => all.may_create_realms = true,
-                Power::Everything => all.has_everything = true,
+        for privilege in privileges {
+            match privilege {
+                Privilege::Over(realm, role) => by_realm.entry(realm).or_default().insert(role),
+                Privilege::CreateRealm => all.may_create_realms = true,
+                Privilege::Everything => all.has_everything = true,
             }
         }
         Self { by_realm: Arc::new(by_realm), ..all }
     }
 }
 
-impl Permissions {
-    /// Whether the caller has `right` in a realm.
-    pub fn allows(&self, realm: &RealmId, right: Right) -> bool {
-        right.allows(self.clone().in_realm(realm).roles(realm))
+impl Privileges {
+    /// Whether the caller has `permission` in a realm.
+    pub fn allows(&self, realm: &RealmId, permission: Permission) -> bool {
+        permission.allows(self.clone().in_realm(realm).roles(realm))
     }
 
-    /// Whether the caller has `right` in any realm.
-    pub fn allows_anywhere(&self, right: Right) -> bool {
-        self.by_realm.keys().any(|realm| self.allows(realm, right))
+    /// Whether the caller has `permission` in any realm.
+    pub fn allows_anywhere(&self, permission: Permission) -> bool {
+        self.by_realm.keys().any(|realm| self.allows(realm, permission))
     }
 
     /// The permissions for a request to `realm`. `<realm>-realm` in `master` has no `realm-admin`, so holding all its
@@ -66,12 +77,12 @@ impl Permissions {
         self.may_create_realms
     }
 
-    pub(super) fn has(&self, power: &Power) -> bool {
+    pub(super) fn has(&self, privilege: &Privilege) -> bool {
         self.has_everything
-            || match power {
-                Power::Over(realm, role) => self.roles(realm).has(*role),
-                Power::CreateRealm => self.may_create_realms,
-                Power::Everything => false,
+            || match privilege {
+                Privilege::Over(realm, role) => self.roles(realm).has(*role),
+                Privilege::CreateRealm => self.may_create_realms,
+                Privilege::Everything => false,
             }
     }
 }
@@ -86,18 +97,18 @@ struct Caller {
     user: Arc<UserRecord>,
     client: Arc<ClientView>,
     scopes: Vec<String>,
-    permissions: Permissions,
+    permissions: Privileges,
 }
 
 impl Recent {
     /// The remembered permissions of a caller, or those that `resolve` finds.
-    pub(super) fn get_or(&self, asker: &Asker, resolve: impl FnOnce() -> Permissions) -> Permissions {
+    pub(super) fn get_or(&self, principal: &Principal, resolve: impl FnOnce() -> Privileges) -> Privileges {
         let callers = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         // Prevents stale permissions: a user or client that has changed is another allocation.
         let is_same = |known: &&Caller| {
-            Arc::ptr_eq(&known.user, &asker.user)
-                && Arc::ptr_eq(&known.client, &asker.client)
-                && known.scopes == asker.scopes
+            Arc::ptr_eq(&known.user, &principal.user)
+                && Arc::ptr_eq(&known.client, &principal.client)
+                && known.scopes == principal.scopes
         };
         if let Some(known) = callers().iter().find(is_same) {
             return known.permissions.clone();
@@ -106,9 +117,9 @@ impl Recent {
         let mut callers = callers();
         callers.truncate(CALLERS - 1);
         callers.push_front(Caller {
-            user: Arc::clone(&asker.user),
-            client: Arc::clone(&asker.client),
-            scopes: asker.scopes.clone(),
+            user: Arc::clone(&principal.user),
+            client: Arc::clone(&principal.client),
+            scopes: principal.scopes.clone(),
             permissions: permissions.clone(),
         });
         permissions

@@ -1,4 +1,4 @@
-//! The admin roles, and the rights that follow from them.
+//! The admin roles, and the permissions that they grant.
 
 /// A role of `realm-management`, or of a `<realm>-realm` client in `master`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -130,22 +130,22 @@ impl AdminRoles {
     }
 }
 
-/// What an operation asks of its caller.
+/// The permission that an operation requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Right {
-    /// A valid token; the operation itself looks further.
+pub enum Permission {
+    /// Any valid token; the operation makes further checks.
     Anyone,
     /// Any admin role but `impersonation`.
     AnyAdmin,
-    /// The realm's settings.
+    /// Reading the realm's settings.
     ViewRealm,
-    /// Changing them; also roles, groups by default, flows, components.
+    /// Changing the realm's settings, realm roles, default groups, flows and components.
     ManageRealm,
-    /// Everything there is.
+    /// Every admin role of the realm.
     RealmAdmin,
     /// Reading users.
     ViewUsers,
-    /// Listing users: the list is empty for those who may not read them.
+    /// Listing users: the list is empty without the permission to read them.
     QueryUsers,
     /// Changing users and groups.
     ManageUsers,
@@ -163,50 +163,50 @@ pub enum Right {
     ManageClients,
     /// Listing realm roles.
     ListRoles,
-    /// Reading who holds a realm role.
+    /// Listing the holders of a realm role.
     ViewRoleMembers,
-    /// Reading who holds a client role.
+    /// Listing the holders of a client role.
     ViewClientRoleMembers,
     /// Reading events.
     ViewEvents,
-    /// Changing what is recorded, and clearing it.
+    /// Changing the event settings, and clearing events.
     ManageEvents,
     /// Reading identity providers.
     ViewIdentityProviders,
-    /// Changing them.
+    /// Changing identity providers.
     ManageIdentityProviders,
     /// Reading organizations.
     ViewOrganizations,
-    /// Listing them: the list is empty for those who may not read them.
+    /// Listing organizations: the list is empty without the permission to read them.
     QueryOrganizations,
-    /// Changing them.
+    /// Changing organizations.
     ManageOrganizations,
-    /// Listing who belongs to one: the list is empty for those who may not read users.
+    /// Listing an organization's members: the list is empty without the permission to read users.
     QueryMembers,
-    /// Reading who belongs to one.
+    /// Reading an organization's members.
     ViewMembers,
-    /// Having users join and leave one.
+    /// Adding and removing an organization's members.
     ManageMembers,
-    /// Reading which of them a user belongs to.
+    /// Reading a user's organizations.
     ViewMemberships,
-    /// Reading their identity providers.
-    ViewOrganizationBrokers,
-    /// Changing which those are.
-    ManageOrganizationBrokers,
-    /// Reading authentication flows: whoever edits clients picks from them.
+    /// Reading an organization's identity providers.
+    ViewOrganizationIdentityProviders,
+    /// Adding and removing an organization's identity providers.
+    ManageOrganizationIdentityProviders,
+    /// Reading authentication flows, which the client editor needs too.
     ViewFlows,
-    /// Reading required actions: whoever edits users picks from them.
+    /// Reading required actions, which the user editor needs too.
     ViewRequiredActions,
     /// Reading the user profile.
     ViewProfile,
     /// Reading authorization settings of a client.
     ViewAuthorization,
-    /// Changing them.
+    /// Changing authorization settings of a client.
     ManageAuthorization,
 }
 
-impl Right {
-    /// Whether those roles give this right (measured for each single role on the original).
+impl Permission {
+    /// Whether those roles grant this permission, as measured for each single role on Keycloak.
     pub fn allows(self, roles: AdminRoles) -> bool {
         use AdminRole as R;
         let any = |list: &[AdminRole]| roles.has_any(list);
@@ -240,10 +240,10 @@ impl Right {
             Self::ViewMembers => Self::ViewOrganizations.allows(roles) && Self::ViewUsers.allows(roles),
             Self::ManageMembers => Self::ManageOrganizations.allows(roles) && Self::ManageUsers.allows(roles),
             Self::ViewMemberships => Self::QueryOrganizations.allows(roles) && Self::ViewUsers.allows(roles),
-            Self::ViewOrganizationBrokers => {
+            Self::ViewOrganizationIdentityProviders => {
                 Self::ViewOrganizations.allows(roles) && Self::ViewIdentityProviders.allows(roles)
             }
-            Self::ManageOrganizationBrokers => {
+            Self::ManageOrganizationIdentityProviders => {
                 Self::ManageOrganizations.allows(roles) && Self::ManageIdentityProviders.allows(roles)
             }
             Self::ViewFlows => any(&[R::ViewRealm, R::ManageRealm, R::ViewClients, R::QueryClients]),
