@@ -11,7 +11,10 @@ mod shapes;
 use http::StatusCode;
 use keyraft_core::flows::FlowError;
 
-use crate::error::Error;
+use crate::{
+    error::Error,
+    json::{self, Object},
+};
 
 /// What each operation says in words of its own when a change of flows is refused.
 pub(crate) struct Sentences {
@@ -50,9 +53,21 @@ impl Sentences {
             FlowError::NoKind => Error::duplicate(),
             FlowError::Endless => Error::plain("A flow cannot contain itself, nor so many steps"),
             FlowError::Bound => exists("The flow is bound: no door may lead nowhere".to_owned()),
+            FlowError::Rejected(text) => Error::plain(text),
             FlowError::Core(error) => error.into(),
         }
     }
+}
+
+impl From<FlowError> for Error {
+    fn from(error: FlowError) -> Self {
+        Sentences::default().say(error)
+    }
+}
+
+/// The string field of a free-form body.
+fn string(body: &Object, name: &str) -> Option<String> {
+    json::text(body, name).map(str::to_owned)
 }
 
 /// An address below `authentication` of this realm.

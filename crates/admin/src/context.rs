@@ -26,7 +26,6 @@ use crate::{
 /// TODO-AUDIT: every call of these goes, and then they do.
 pub(crate) mod audit {
     pub(crate) fn detail(_name: &str, _value: &str) {}
-    pub(crate) fn made(_id: &str) {}
     pub(crate) fn about(_resource: Option<&str>) {}
 }
 

@@ -194,13 +194,45 @@ impl Core {
         T: Send + 'static,
         E: From<StoreError> + Into<Error> + Send + 'static,
     {
-        let mut events = Vec::new();
-        if audit.is_pending() {
-            let time = self.sessions.view().await?.now();
-            events.extend(audit.events.iter().map(|event| AdminEvent { time, ..event.clone() }));
+        let events = self.pending_events(audit).await?;
+        self.write_with_events(audit, &events, body).await.map_err(Into::into)
+    }
+
+    /// Like [`Self::write_audited`], for an operation with an error type of its own.
+    pub(crate) async fn try_write_audited<T, E, F, R>(&self, audit: &Audit, body: F) -> Result<T, E>
+    where
+        F: Fn(Tx) -> R + Send + Sync,
+        R: Future<Output = Result<T, E>> + Send,
+        T: Send + 'static,
+        E: From<StoreError> + From<Error> + Send + 'static,
+    {
+        let events = self.pending_events(audit).await?;
+        self.write_with_events(audit, &events, body).await
+    }
+
+    /// The events that are not written yet, with the cluster's current time.
+    async fn pending_events(&self, audit: &Audit) -> Result<Vec<AdminEvent>, Error> {
+        if !audit.is_pending() {
+            return Ok(Vec::new());
         }
+        let time = self.sessions.view().await?.now();
+        Ok(audit.events.iter().map(|event| AdminEvent { time, ..event.clone() }).collect())
+    }
+
+    async fn write_with_events<T, E, F, R>(
+        &self,
+        audit: &Audit,
+        events: &[AdminEvent],
+        body: F,
+    ) -> Result<T, E>
+    where
+        F: Fn(Tx) -> R + Send + Sync,
+        R: Future<Output = Result<T, E>> + Send,
+        T: Send + 'static,
+        E: From<StoreError> + Send + 'static,
+    {
         let with_events = |tx: Tx| {
-            let (work, events) = (body(tx.clone()), &events);
+            let work = body(tx.clone());
             async move {
                 let value = work.await?;
                 for event in events {
@@ -209,8 +241,8 @@ impl Core {
                 Ok::<_, E>(value)
             }
         };
-        let value = self.store.write(with_events).await.map_err(Into::into)?;
-        tmp_log(&events); // TMP
+        let value = self.store.write(with_events).await?;
+        tmp_log(events); // TMP
         audit.is_written.store(true, Ordering::Relaxed);
         Ok(value)
     }

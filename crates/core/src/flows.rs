@@ -1,25 +1,57 @@
-//! Authentication flows as an administrator changes them.
+//! Administers authentication flows, their executions and configurations, and required actions.
 //!
-//! The flows of a realm refer to each other, so they are read, changed and written back as one: a change is a
-//! function of [`Flows`], and what differs afterwards is written in the same transaction.
+//! The flows of a realm refer to each other, so an operation loads all of them, applies a change to [`Flows`], and writes
+//! the difference in the same transaction.
 
 mod actions;
+pub mod catalog;
+mod configs;
+mod executions;
+mod input;
 mod order;
 pub mod providers;
 mod tree;
 mod walk;
 
-use std::collections::HashMap;
+use std::{collections::HashMap, fmt::Display};
 
-pub use actions::{Actions, shift};
-use keyraft_model::{Flow, FlowId, RealmId};
+pub use input::{
+    ActionConfigInput, ActionInput, ActionRegistration, ConfigInput, CopyInput, ExecutionInput,
+    ExecutionUpdate, FlowInput, ProviderExecutionInput, SubFlowInput,
+};
+use keyraft_model::{Flow, FlowId, Operation, RealmId, ResourceType};
 use keyraft_store::{Error as StoreError, Source, Tx, Versioned, clients, flows as rows, realms};
 pub use order::top_level;
 pub use tree::{Flows, NewFlow};
 pub(crate) use walk::endless;
 pub use walk::{Step, walk};
 
-use crate::{Core, Error, RealmView};
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    audit::{Audit, IdPosition},
+};
+
+/// The characters that an alias may not contain, because it is used in URLs.
+const RESERVED: &str = ":/?#@!$&()*+,;=[]\\";
+
+/// The direction in which an execution or required action moves by one position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Direction {
+    /// It runs earlier.
+    Raise,
+    /// It runs later.
+    Lower,
+}
+
+impl Direction {
+    fn path_segment(self) -> &'static str {
+        match self {
+            Self::Raise => "raise-priority",
+            Self::Lower => "lower-priority",
+        }
+    }
+}
 
 /// Why a change of flows was not made.
 #[derive(Debug, thiserror::Error)]
@@ -51,6 +83,9 @@ pub enum FlowError {
     /// A door of the realm or of a client leads there.
     #[error("the flow is bound")]
     Bound,
+    /// The input breaks a rule; the text is Keycloak's.
+    #[error("{0}")]
+    Rejected(String),
     /// As in every operation.
     #[error(transparent)]
     Core(#[from] Error),
@@ -66,41 +101,98 @@ impl From<StoreError> for FlowError {
     }
 }
 
+/// Checks that an alias can be used in a URL.
+///
+/// # Errors
+/// [`FlowError::Rejected`].
+pub fn validate_alias(alias: &str) -> Result<(), FlowError> {
+    match alias.chars().find(|character| RESERVED.contains(*character)) {
+        Some(character) => Err(FlowError::Rejected(format!("Character '{character}' not allowed."))),
+        None => Ok(()),
+    }
+}
+
+/// Checks the permission that every change here requires, and starts its admin event. `path` is below `authentication`.
+fn authorize(
+    actor: &Actor,
+    realm: &RealmView,
+    operation: Operation,
+    resource: ResourceType,
+    path: impl Display,
+) -> Result<Audit, Error> {
+    actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+    Ok(actor.audit(realm, operation, resource, format_args!("authentication/{path}")))
+}
+
 impl Core {
-    /// Reads a realm's flows, changes them, and writes what differs.
+    /// Creates a flow, and returns its id.
     ///
     /// # Errors
-    /// What `change` refuses; [`FlowError::Taken`]; [`FlowError::Core`].
-    pub async fn change_flows<T: Send + 'static>(
+    /// [`Error::Denied`]; [`FlowError::Rejected`]; as [`Flows::add`].
+    pub async fn create_flow(
         &self,
+        actor: &Actor,
         realm: &RealmView,
-        change: impl Fn(&mut Flows) -> Result<T, FlowError> + Send + Sync,
-    ) -> Result<T, FlowError> {
-        let (id, change) = (&realm.realm.id, &change);
-        self.write(async |tx| {
-            let (before, versions) = load(&tx, id).await?;
-            let mut after = before.clone();
-            let made = change(&mut after)?;
-            write(&tx, id, (&before, &after), &versions).await?;
-            Ok(made)
-        })
-        .await
+        input: &FlowInput,
+    ) -> Result<FlowId, FlowError> {
+        let audit = authorize(actor, realm, Operation::Create, ResourceType::AuthFlow, "flows")?;
+        let (new, random) = (input.to_new_flow(), FlowId::random());
+        let id = new.id.unwrap_or(random.as_str());
+        if realm.flow_by_alias(new.alias).is_none() {
+            validate_alias(new.alias)?;
+        }
+        let new = NewFlow { id: Some(id), description: new.description.or(Some("")), ..new };
+        let audit = audit.created(id).input_with_id(input, id, IdPosition::First);
+        self.change_flows(&audit, realm, |flows| flows.add(&new)).await
     }
 
-    /// Deletes a flow with everything below it.
+    /// Copies a flow with its sub-flows and configurations, and returns the id of the copy.
     ///
     /// # Errors
-    /// [`FlowError::NoFlow`], [`FlowError::BuiltIn`]; [`FlowError::Bound`] while a door leads there.
-    pub async fn delete_flow(&self, realm: &RealmView, flow: &FlowId) -> Result<(), FlowError> {
+    /// [`Error::Denied`]; [`FlowError::Rejected`]; as [`Flows::copy`].
+    pub async fn copy_flow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        alias: &str,
+        input: &CopyInput,
+    ) -> Result<FlowId, FlowError> {
+        let audit = authorize(
+            actor,
+            realm,
+            Operation::Create,
+            ResourceType::AuthFlow,
+            format!("flows/{alias}/copy"),
+        )?;
+        let (name, id) = (input.new_name.as_deref().unwrap_or_default(), FlowId::random());
+        validate_alias(name)?;
+        let audit = audit.input_with_id(input, &id, IdPosition::Last);
+        self.change_flows(&audit, realm, |flows| flows.copy(alias, name, id.clone())).await
+    }
+
+    /// Deletes a flow with its executions, sub-flows and configurations.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`FlowError::NoFlow`], [`FlowError::BuiltIn`]; [`FlowError::Bound`] while the realm or a client
+    /// is bound to it.
+    pub async fn delete_flow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        flow: &FlowId,
+    ) -> Result<(), FlowError> {
+        let audit =
+            authorize(actor, realm, Operation::Delete, ResourceType::AuthFlow, format!("flows/{flow}"))?;
         let id = &realm.realm.id;
-        self.write(async |tx| {
+        self.try_write_audited(&audit, async |tx| {
             let (before, versions) = load(&tx, id).await?;
-            let doomed = before.flow(flow)?;
-            if doomed.built_in {
+            let deleted = before.flow(flow)?;
+            if deleted.built_in {
                 return Err(FlowError::BuiltIn);
             }
             let settings = realms::find(&tx, id).await?.ok_or(Error::NotFound("realm"))?.value;
-            if settings.bound_flows().contains(&doomed.alias.as_str()) || is_overridden(&tx, id, flow).await?
+            if settings.bound_flows().contains(&deleted.alias.as_str())
+                || is_overridden(&tx, id, flow).await?
             {
                 return Err(FlowError::Bound);
             }
@@ -111,24 +203,46 @@ impl Core {
         .await
     }
 
-    /// Replaces what a flow is called and what it is for; doors of the realm that lead there still do.
+    /// Replaces the alias, description and type of a flow. Flow bindings follow a new alias.
     ///
     /// # Errors
-    /// As [`Flows::update`].
+    /// [`Error::Denied`]; as [`Flows::update`].
     pub async fn update_flow(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         flow: &FlowId,
-        given: &NewFlow<'_>,
+        input: &FlowInput,
     ) -> Result<(), FlowError> {
+        let audit =
+            authorize(actor, realm, Operation::Update, ResourceType::AuthFlow, format!("flows/{flow}"))?
+                .input(input);
         let id = &realm.realm.id;
-        self.write(async |tx| {
+        self.try_write_audited(&audit, async |tx| {
             let (before, versions) = load(&tx, id).await?;
-            let was = before.flow(flow)?.alias.clone();
+            let old_alias = before.flow(flow)?.alias.clone();
             let mut after = before.clone();
-            after.update(flow, given)?;
+            after.update(flow, &input.to_new_flow())?;
             write(&tx, id, (&before, &after), &versions).await?;
-            rebind(&tx, id, &was, &after.flow(flow)?.alias).await
+            rebind(&tx, id, &old_alias, &after.flow(flow)?.alias).await
+        })
+        .await
+    }
+
+    /// Loads a realm's flows, changes them, and writes the difference.
+    async fn change_flows<T: Send + 'static>(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        change: impl Fn(&mut Flows) -> Result<T, FlowError> + Send + Sync,
+    ) -> Result<T, FlowError> {
+        let (id, change) = (&realm.realm.id, &change);
+        self.try_write_audited(audit, async |tx| {
+            let (before, versions) = load(&tx, id).await?;
+            let mut after = before.clone();
+            let result = change(&mut after)?;
+            write(&tx, id, (&before, &after), &versions).await?;
+            Ok(result)
         })
         .await
     }

@@ -1,10 +1,9 @@
 //! Flows and steps as the API shows them.
 
-use keyraft_core::{RealmView, flows::Step};
-use keyraft_model::{Execution, Flow, Requirement};
+use keyraft_core::{RealmView, flows::Step, flows::catalog};
+use keyraft_model::{Execution, Flow};
 use serde_json::{Map, Value, json};
 
-use super::providers;
 use crate::error::Error;
 
 /// `AuthenticationFlowRepresentation`.
@@ -99,7 +98,7 @@ pub(super) fn info(realm: &RealmView, step: &Step<'_>) -> Result<Value, Error> {
         shown["flowId"] = json!(flow.id);
     } else {
         let kind = execution.authenticator.as_deref().unwrap_or_default();
-        let provider = providers::find(kind);
+        let provider = catalog::find(kind);
         let provider = provider.ok_or_else(|| Error::not_found("Could not find authenticator provider"))?;
         shown["displayName"] = json!(provider.display_name);
         let config = execution.config.as_ref();
@@ -118,18 +117,4 @@ pub(super) fn info(realm: &RealmView, step: &Step<'_>) -> Result<Value, Error> {
     shown["index"] = json!(step.index);
     shown["priority"] = json!(execution.priority);
     Ok(shown)
-}
-
-/// The requirement of that name.
-///
-/// # Errors
-/// 400.
-pub(super) fn requirement(name: &str) -> Result<Requirement, Error> {
-    match name {
-        "REQUIRED" => Ok(Requirement::Required),
-        "ALTERNATIVE" => Ok(Requirement::Alternative),
-        "CONDITIONAL" => Ok(Requirement::Conditional),
-        "DISABLED" => Ok(Requirement::Disabled),
-        _ => Err(Error::message(format!("Unknown requirement {name}"))),
-    }
 }

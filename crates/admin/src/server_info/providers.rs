@@ -4,7 +4,9 @@
 //! a stock realm contains or that the admin API manages: mappers, required actions, identity and storage providers.
 
 use keyraft_core::{
-    brokers, client_policies, components, flows, mappers,
+    brokers, client_policies, components, flows,
+    flows::catalog::{self as steps, Provider},
+    mappers,
     policies::password,
     settings::{self, registration_policies, required_actions, validators},
     support::Support,
@@ -15,7 +17,6 @@ use keyraft_oidc::grants::GrantType;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    authentication::providers::{self as steps, Provider},
     components::{described, property},
     events::LISTENERS,
     installation,

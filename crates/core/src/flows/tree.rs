@@ -172,11 +172,11 @@ impl Flows {
         }
     }
 
-    /// Copies a flow with everything below it, whose names begin with the copy's.
+    /// Copies a flow as `name`, with the id `id`. The aliases of the copied sub-flows and configurations begin with `name`.
     ///
     /// # Errors
     /// [`FlowError::NoFlow`], [`FlowError::NoAlias`], [`FlowError::Taken`].
-    pub fn copy(&mut self, alias: &str, name: &str) -> Result<FlowId, FlowError> {
+    pub fn copy(&mut self, alias: &str, name: &str, id: FlowId) -> Result<FlowId, FlowError> {
         if self.is_taken(name) {
             return Err(FlowError::Taken);
         }
@@ -185,23 +185,34 @@ impl Flows {
             return Err(FlowError::NoAlias);
         }
         fits("newName", name, MAX_ALIAS)?;
-        self.copy_as(&original, name, name, 0)
+        self.copy_as(&original, id, name, name, 0)
     }
 
-    fn copy_as(&mut self, from: &Flow, alias: &str, prefix: &str, depth: usize) -> Result<FlowId, FlowError> {
+    fn copy_as(
+        &mut self,
+        from: &Flow,
+        id: FlowId,
+        alias: &str,
+        prefix: &str,
+        depth: usize,
+    ) -> Result<FlowId, FlowError> {
         if self.is_taken(alias) || depth > MAX_DEPTH {
             return Err(FlowError::Taken);
         }
-        let mut copy =
-            Flow { id: FlowId::random(), alias: alias.to_owned(), built_in: false, ..from.clone() };
+        let mut copy = Flow { id, alias: alias.to_owned(), built_in: false, ..from.clone() };
         let id = copy.id.clone();
         let place = self.flows.len();
         for step in &mut copy.executions {
             step.id = FlowId::random();
             if let Some(below) = step.flow.clone() {
                 let below = self.flow(&below)?.clone();
-                step.flow =
-                    Some(self.copy_as(&below, &format!("{prefix} {}", below.alias), prefix, depth + 1)?);
+                step.flow = Some(self.copy_as(
+                    &below,
+                    FlowId::random(),
+                    &format!("{prefix} {}", below.alias),
+                    prefix,
+                    depth + 1,
+                )?);
             }
             if let Some(config) = step.config.clone() {
                 let mut config = self.config(&config)?.clone();
@@ -216,7 +227,7 @@ impl Flows {
         Ok(id)
     }
 
-    /// Adds a step with the priority `place`, or else at the end of the flow.
+    /// Adds an execution with the given priority, or else at the end of the flow. Its id is kept if it has one.
     ///
     /// # Errors
     /// [`FlowError::NoFlow`], [`FlowError::BuiltIn`]; [`FlowError::Endless`] for one that leads back here.
@@ -231,8 +242,8 @@ impl Flows {
             return Err(FlowError::BuiltIn);
         }
         let next = flow.executions.last().map_or(0, |last| last.priority.saturating_add(1));
-        let step = Execution { id: FlowId::random(), priority: place.unwrap_or(next), ..step };
-        let id = step.id.clone();
+        let id = if step.id.is_empty() { FlowId::random() } else { step.id.clone() };
+        let step = Execution { id: id.clone(), priority: place.unwrap_or(next), ..step };
         flow.executions.push(step);
         order::sort_executions(flow);
         if endless(&self.flows).is_some() {

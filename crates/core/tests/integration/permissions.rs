@@ -84,11 +84,31 @@ impl Lab {
     }
 }
 
+/// An operation's error type, which can carry an [`Error`].
+trait CoreError {
+    fn into_core(self) -> Error;
+}
+
+impl CoreError for Error {
+    fn into_core(self) -> Error {
+        self
+    }
+}
+
+impl CoreError for keyraft_core::flows::FlowError {
+    fn into_core(self) -> Error {
+        match self {
+            Self::Core(error) => error,
+            other => Error::Internal(other.to_string()),
+        }
+    }
+}
+
 /// Asserts that each `read` or `write` operation is denied. The actor is passed before the listed arguments.
 macro_rules! denied {
     ($lab:ident; $($access:ident $operation:ident($($argument:expr),*);)*) => {
         $(denied!(@$access $lab, stringify!($operation), async |actor| {
-            Box::pin($lab.core.$operation(actor, $($argument),*)).await
+            Box::pin($lab.core.$operation(actor, $($argument),*)).await.map_err(super::CoreError::into_core)
         });)*
     };
     (@read $lab:ident, $name:expr, $call:expr) => { $lab.denies_read($name, $call).await };

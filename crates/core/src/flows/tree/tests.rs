@@ -34,7 +34,7 @@ fn names(flows: &Flows) -> Vec<&str> {
 fn a_copy_has_everything_anew_under_its_own_name() {
     let (mut flows, door) = door();
 
-    let copy = flows.copy("door", "gate").expect("is free");
+    let copy = flows.copy("door", "gate", FlowId::random()).expect("is free");
 
     assert_eq!(names(&flows), ["door", "room", "gate", "gate room"]);
     let (old, copy) = (flows.flow(&door).expect("is there"), flows.flow(&copy).expect("is there"));
@@ -44,8 +44,8 @@ fn a_copy_has_everything_anew_under_its_own_name() {
         flows.configs.iter().map(|config| config.alias.as_str()).collect::<Vec<_>>(),
         ["key", "gate key"]
     );
-    assert!(matches!(flows.copy("door", "gate"), Err(FlowError::Taken)));
-    assert!(matches!(flows.copy("nope", "other"), Err(FlowError::NoFlow)));
+    assert!(matches!(flows.copy("door", "gate", FlowId::random()), Err(FlowError::Taken)));
+    assert!(matches!(flows.copy("nope", "other", FlowId::random()), Err(FlowError::NoFlow)));
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn a_circle_of_flows_is_neither_copied_nor_walked_for_ever() {
     let room = flows.flows[1].id.clone();
     flows.flows[1].executions[0].flow = Some(door.clone());
 
-    assert!(flows.copy("door", "gate").is_err());
+    assert!(flows.copy("door", "gate", FlowId::random()).is_err());
     flows.delete(&door).expect("is not built in");
     assert!(flows.flow(&room).is_err());
 }
