@@ -137,7 +137,7 @@ async fn an_application_that_was_away_is_told_of_a_sign_out_after_a_crash() -> R
     assert_eq!(out.status, 204);
     // A first try finds nobody; crashed in the middle of it, the server would leave the notice alone for a minute.
     let tried = timeout(Duration::from_secs(20), async {
-        while !keyraft.whole_log().contains("was not told yet") {
+        while !keyraft.whole_log().contains("back-channel logout delivery failed") {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     });

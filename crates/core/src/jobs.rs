@@ -70,7 +70,7 @@ pub struct Job {
     /// Whether the next begins at once where [`Core::hurry`] is called.
     pub hurries: bool,
     /// One round. What it left undone the next one does.
-    pub round: fn(Core) -> BoxFuture<'static, Result<(), Error>>,
+    pub round: Arc<dyn Fn(Core) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>,
 }
 
 impl fmt::Debug for Job {
@@ -86,41 +86,41 @@ pub fn own() -> Vec<Job> {
             name: "rows of sessions",
             every: Duration::from_secs(30),
             hurries: false,
-            round: |core| Box::pin(reap(core)),
+            round: Arc::new(|core| Box::pin(reap(core))),
         },
         Job {
             name: "deleted realms",
             every: Duration::from_secs(10),
             hurries: false,
-            round: |core| Box::pin(sweep(core)),
+            round: Arc::new(|core| Box::pin(sweep(core))),
         },
         Job {
             name: "deleted organizations",
             every: Duration::from_secs(30),
             hurries: false,
-            round: |core| {
+            round: Arc::new(|core| {
                 Box::pin(async move { Ok(keyraft_store::organizations::sweep(&core.store).await?) })
-            },
+            }),
         },
         Job {
             name: "shortlists",
             every: Duration::from_secs(5),
             hurries: false,
-            round: |core| {
+            round: Arc::new(|core| {
                 Box::pin(async move { Ok(keyraft_store::users::shortlists::tend(&core.store).await?) })
-            },
+            }),
         },
         Job {
             name: "old events",
             every: Duration::from_mins(1),
             hurries: false,
-            round: |core| Box::pin(crate::events::prune(core)),
+            round: Arc::new(|core| Box::pin(crate::events::prune(core))),
         },
         Job {
             name: "signing keys",
             every: Duration::from_secs(30),
             hurries: false,
-            round: |core| Box::pin(crate::key_rotation::round(core)),
+            round: Arc::new(|core| Box::pin(crate::key_rotation::round(core))),
         },
     ]
 }

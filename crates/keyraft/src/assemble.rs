@@ -26,7 +26,7 @@ use keyraft_crypto::{
     password::Hasher,
     seal::{DataKeys, MasterKeys},
 };
-use keyraft_login::Login;
+use keyraft_login::{Login, protocol::Protocols};
 use keyraft_model::{Realm, UnixMs};
 use keyraft_oidc::{Oidc, OpenIdConnect};
 use keyraft_store::{Db, Error as StoreError};
@@ -93,9 +93,11 @@ pub(crate) async fn open(
     begin(&loops, "disk cache", &core, keyraft_core::copies::fill::run);
     begin(&loops, "events", &core, keyraft_core::events::write_behind);
     if config.cluster.is_on() {
-        begin(&loops, "jobs", &core, |core, pulse| keyraft_core::jobs::run(core, jobs(), pulse));
+        begin(&loops, "jobs", &core, |core, pulse| keyraft_core::jobs::run(core.clone(), jobs(&core), pulse));
     } else {
-        begin(&loops, "jobs", &core, |core, pulse| keyraft_core::jobs::run_alone(core, jobs(), pulse));
+        begin(&loops, "jobs", &core, |core, pulse| {
+            keyraft_core::jobs::run_alone(core.clone(), jobs(&core), pulse)
+        });
     }
     let router = router(config, &core);
     Ok(House { router, core, loops, made_administrator })
@@ -111,10 +113,15 @@ where
 }
 
 /// What one node does for all.
-fn jobs() -> Vec<Job> {
+fn jobs(core: &Core) -> Vec<Job> {
     let mut jobs = keyraft_core::jobs::own();
-    jobs.push(keyraft_oidc::backchannel::job());
+    jobs.push(keyraft_login::logout::job(protocols(core)));
     jobs
+}
+
+/// The protocols through which clients sign users in and out.
+fn protocols(core: &Core) -> Protocols {
+    Protocols::new(Arc::new(OpenIdConnect::new(core.clone())))
 }
 
 /// The log's time. It tells nobody before there is a leader, and the first elections may take a while; a node alone
@@ -276,7 +283,7 @@ pub(crate) fn first_admin(config: &Config) -> bootstrap::FirstAdmin {
 }
 
 fn router(config: &Config, core: &Core) -> Router {
-    let login = Login::new(core.clone(), Arc::new(OpenIdConnect::new(core.clone())));
+    let login = Login::new(core.clone(), protocols(core));
     let oidc = Oidc::new(core.clone(), login.clone());
     let router = Router::new()
         .merge(keyraft_oidc::router(oidc.clone()))

@@ -59,7 +59,7 @@ async fn lead(login: &Login, arrival: &Arrival, key: &str) -> Result<Response, E
     let purpose = token.purpose();
     if token.eml.is_some() && token.eml != user.user.email {
         let invites = purpose == Purpose::JoinOrganization;
-        let key = if invites { invitation::STALE } else { "invalidEmailMessage" };
+        let key = if invites { crate::invited::STALE } else { "invalidEmailMessage" };
         return refuse(login, arrival, Some(&token), key).await;
     }
     let is_done = purpose == Purpose::VerifyEmail && user.user.email_verified;
@@ -138,7 +138,7 @@ async fn journey(
             return Ok(Some((journey, true)));
         }
     }
-    let request = login.parts().protocol.unasked(&browser, None);
+    let request = login.protocol_of(&browser).unasked(&browser, None);
     let browser_id = browser_id.unwrap_or_else(auth_session::new_browser_id);
     let journey = begin(login, browser, request, browser_id, auth_session::new_tab_id()).await?;
     Ok(Some((journey, false)))

@@ -4,6 +4,7 @@
 //! action switched on; in the realm's order. An action that is due and not built refuses the login by name.
 
 mod configure_totp;
+pub(crate) mod pages;
 pub(crate) mod terms;
 mod update_password;
 mod update_profile;
@@ -20,6 +21,7 @@ use keyraft_core::{
 };
 use keyraft_web::Fields;
 
+pub(crate) use self::pages::page;
 use crate::{
     auth_session::Door,
     journey::Journey,
@@ -230,5 +232,5 @@ pub(crate) async fn end_others(journey: &Journey, user: &UserRecord) -> Result<(
             }
         }
     }
-    journey.login.parts().protocol.end(&journey.browser, &others).await
+    journey.protocol().end(&journey.browser, &others).await
 }

@@ -6,9 +6,9 @@ use keyraft_core::{Error, abuse_limits, flows::providers::Authenticator};
 use keyraft_web::{Fields, page::redirect};
 
 use crate::{
-    arrival::{Arrived, Submitted},
     auth_session::Door,
     authenticators,
+    extract::{Arrived, Submitted},
     flow::{Prompt, Step},
     journey::Journey,
     protocol::Refused,

@@ -77,7 +77,9 @@ pub(crate) fn is_answerable(authenticator: Authenticator, door: Door) -> bool {
 pub(crate) fn challenge(journey: &Journey, prompt: &Prompt, notice: &Notice) -> Response {
     use Authenticator as A;
     let page = match prompt.authenticator {
-        A::RegistrationForm => return view::registration(journey, &prompt.execution, notice),
+        A::RegistrationForm => {
+            return registration_form::page::registration(journey, &prompt.execution, notice);
+        }
         A::ChooseUser => choose_user::challenge,
         A::OtpForm => otp_form::challenge,
         A::PasswordForm => password_form::challenge,
@@ -103,20 +105,5 @@ pub(crate) async fn verify(
         A::UsernamePasswordForm => username_password_form::verify(journey, prompt, form).await,
         // Only the emailed link passes `ResetEmail`, and the others have no form.
         _ => Ok(None),
-    }
-}
-
-/// The prefix of the message keys that describe an authenticator under "try another way". `None` for those that are
-/// of no use to pick.
-pub(crate) fn label(authenticator: Authenticator) -> Option<&'static str> {
-    use Authenticator as A;
-    match authenticator {
-        A::AllowAccess => Some("allow-access"),
-        A::OtpForm => Some("otp"),
-        A::PasswordForm => Some("password"),
-        A::ResetEmail => Some("reset-credential-email"),
-        A::UsernameForm => Some("auth-username-form"),
-        A::UsernamePasswordForm => Some("auth-username-password-form"),
-        _ => None,
     }
 }

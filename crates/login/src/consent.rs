@@ -9,7 +9,7 @@ use keyraft_model::ScopeId;
 use keyraft_web::Fields;
 
 use crate::{
-    arrival::Submitted,
+    extract::Submitted,
     journey::Journey,
     protocol::Refused,
     required_action::{begin_anew, is_late},
@@ -44,7 +44,7 @@ pub(crate) fn asked_for<'a>(journey: &'a Journey, user: &UserRecord) -> Vec<Aske
 pub(crate) fn page(journey: &mut Journey, user: &UserRecord) -> Response {
     journey.tab.shown = Some(journey.now);
     journey.keep_tab();
-    view::consent(journey, user)
+    view::consent(journey, user, asked_for(journey, user))
 }
 
 /// `POST /login-actions/consent`: the person's answer.

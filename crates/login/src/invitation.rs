@@ -7,91 +7,35 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use http::StatusCode;
+use futures::future::BoxFuture;
+use http::{HeaderMap, StatusCode};
 use keyraft_core::{
-    Core, Error, RealmView,
+    Error, RealmView,
     action_tokens::{ActionToken, Purpose, Unusable},
-    organizations,
 };
-use keyraft_model::{Invitation, InvitationId, MultiAttributes, UnixMs, text};
-use keyraft_web::page::redirect;
+use keyraft_web::{Fields, RequestOrigin, page::redirect};
 
 use crate::{
     action_link::{Followed, confirm},
     arrival::Arrival,
     auth_session::Door,
+    invited::{CLOSED, Invited, STALE},
     journey::Journey,
     login::Login,
     view::{self, Confirmation},
 };
 
-/// What is said of a link that was used, taken back or replaced by another one.
-pub(crate) const STALE: &str = "staleInviteOrgLink";
-
-/// What is said where the organization takes nobody at present.
-const CLOSED: &str = "orgDisabledMessage";
-
-/// An invitation that can be accepted now.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Invited {
-    /// The invitation.
-    pub(crate) invitation: Invitation,
-    /// What the organization is called.
-    pub(crate) organization: String,
-}
-
-impl Invited {
-    /// Finds an invitation that can be accepted; the inner error is the key of what to say instead.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub(crate) async fn find(
-        core: &Core,
-        realm: &RealmView,
-        id: &InvitationId,
-        now: UnixMs,
-    ) -> Result<Result<Self, &'static str>, Error> {
-        let invitation = core.invitation(realm, id).await?.filter(|found| !found.is_expired(now));
-        let found = invitation.filter(|_| organizations::are_on(realm)).and_then(|invitation| {
-            let organization = realm.organizations.find(&invitation.organization)?;
-            Some((invitation, organization))
-        });
-        Ok(match found {
-            None => Err(STALE),
-            Some((_, organization)) if !organization.enabled => Err(CLOSED),
-            Some((invitation, organization)) => {
-                Ok(Self { invitation, organization: organization.name.clone() })
-            }
-        })
-    }
-
-    /// The one that a link is for: the link names its organization and its address too.
-    async fn of_link(
-        core: &Core,
-        realm: &RealmView,
-        token: &ActionToken,
-        now: UnixMs,
-    ) -> Result<Result<Self, &'static str>, Error> {
-        let found = Self::find(core, realm, &InvitationId::from(token.jti.as_str()), now).await?;
-        Ok(found.and_then(|found| {
-            let of = &found.invitation;
-            let is_same =
-                token.org_id.as_ref() == Some(&of.organization) && token.eml.as_ref() == Some(&of.email);
-            if is_same { Ok(found) } else { Err(STALE) }
-        }))
-    }
-
-    /// Whether it was sent to that address; case does not count.
-    pub(crate) fn is_for(&self, email: &str) -> bool {
-        text::lower(email) == self.invitation.email
-    }
-
-    /// What a new account begins with.
-    pub(crate) fn values(&self) -> MultiAttributes {
-        let Invitation { email, first_name, last_name, .. } = &self.invitation;
-        let known =
-            [("email", Some(email)), ("firstName", first_name.as_ref()), ("lastName", last_name.as_ref())];
-        known.into_iter().filter_map(|(name, value)| Some((name.to_owned(), vec![value?.clone()]))).collect()
+impl Login {
+    /// Begins with the mail that invites somebody to an organization who has no account yet. Its `token` opens the door to a
+    /// new one, where the realm keeps that shut as well.
+    pub fn begin_invited(
+        &self,
+        realm: Arc<RealmView>,
+        origin: RequestOrigin,
+        headers: HeaderMap,
+        query: Fields,
+    ) -> BoxFuture<'_, Response> {
+        Box::pin(async move { register(self, &Arrival { realm, query, headers, origin }).await })
     }
 }
 
@@ -161,7 +105,7 @@ async fn lead(login: &Login, arrival: &Arrival) -> Result<Response, Error> {
         return Ok(view::disabled(arrival, &client));
     }
     let browser = arrival.browser(client);
-    let mut request = login.parts().protocol.unasked(&browser, token.reduri.as_deref());
+    let mut request = login.protocol_of(&browser).unasked(&browser, token.reduri.as_deref());
     request.invitation = Some(invited.invitation.id);
     Ok(login.begin_at(Door::Registration, browser, request).await)
 }

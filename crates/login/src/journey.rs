@@ -1,40 +1,32 @@
-//! One request of a login: from what the browser brought to the next page, or to the end.
+//! The state of a login in progress during one request.
 //!
-//! A journey is put together anew for every request out of the sealed parts. Each handler changes what is
-//! proven and calls [`Journey::advance`], which alone decides what comes next: the realm's flow, then the
-//! actions that are due, then consent, then the end.
+//! It is rebuilt for every request from the sealed parts that the browser carries. It renders no page and does not decide
+//! what comes next: handlers change it, and [`crate::engine`] continues from there.
 
-mod answers;
-mod begin;
+mod bindings;
 mod events;
-mod facts;
-mod finish;
+pub(crate) mod facts;
 mod links;
 mod tabs;
 mod walk;
 
 use std::sync::Arc;
 
-use axum::response::Response;
-use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::{
     Core, Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, eligibility,
-    flows::providers::Authenticator, required_actions::Action,
+    required_actions::Action,
 };
-use keyraft_crypto::digest;
+use keyraft_crypto::{digest, encoding};
 use keyraft_model::{CredentialSummary, UnixMs, UserId};
 
 use crate::{
-    actions,
     auth_session::{Door, FollowedLink, Place, Tab, TabPlace},
-    consent,
-    flow::{Completion, Refusal, Step},
+    flow::Completion,
     identity::{self, IDENTITY, Identity},
-    invitation::{self, Invited},
+    invited::Invited,
     login::{Login, TAB},
-    protocol::{Browser, LoginRequest, Refused},
-    view::{self, Notice},
+    protocol::{Browser, LoginRequest, Protocol},
 };
 
 /// One request of a login in progress.
@@ -94,6 +86,12 @@ impl Journey {
             }),
             Err(error) => Err((Box::new(browser), error)),
         }
+    }
+
+    /// The id of this login: of this tab in this browser.
+    pub(crate) fn login_id(&self) -> String {
+        let text = format!("{}|{}", self.browser_id, self.tab_id);
+        encoding::base64url(&digest::sha256(text.as_bytes()))
     }
 
     /// What mailed links know this login by: Keycloak's form, a session, a tab and a client.
@@ -172,130 +170,17 @@ impl Journey {
         &self.login.parts().core
     }
 
+    /// The protocol of the login's client.
+    pub(crate) fn protocol(&self) -> &Arc<dyn Protocol> {
+        self.login.protocol_of(&self.browser)
+    }
+
     pub(crate) fn place(&self) -> Place<'_> {
         Place { realm: &self.browser.realm.realm.id, client_id: &self.request.client_id }
     }
 
     pub(crate) fn at(&self) -> TabPlace<'_> {
         TabPlace::new(&self.browser_id, &self.tab_id, &self.request)
-    }
-
-    /// What comes next, whatever that is.
-    pub(crate) async fn advance(&mut self) -> Response {
-        self.answer(Ok(None)).await
-    }
-
-    /// Answers with what a handler took: its own page, else whatever comes next.
-    pub(crate) async fn answer(&mut self, taken: Result<Option<Response>, Error>) -> Response {
-        self.conclude(taken).await.unwrap_or_else(|error| view::unavailable(&self.browser, &error))
-    }
-
-    /// The answer, once the log knows of the attempt that was right.
-    pub(crate) async fn conclude(
-        &mut self,
-        taken: Result<Option<Response>, Error>,
-    ) -> Result<Response, Error> {
-        let answer = match taken.transpose() {
-            Some(answer) => answer,
-            None => self.next().await,
-        };
-        self.attempt.settle(&self.login.parts().core.sessions).await.and(answer)
-    }
-
-    async fn next(&mut self) -> Result<Response, Error> {
-        self.next_saying(Notice::None).await
-    }
-
-    /// What comes next; a page that asks says this first.
-    pub(crate) async fn next_saying(&mut self, notice: Notice) -> Result<Response, Error> {
-        if !self.is_open() {
-            let key = match self.tab.door {
-                Door::Registration if self.request.invitation.is_some() => invitation::STALE,
-                Door::Registration => "registrationNotAllowedMessage",
-                Door::ResetCredentials | Door::SignIn | Door::Link => "resetCredentialNotAllowedMessage",
-            };
-            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, key)));
-        }
-        match self.step().await? {
-            Err(refusal) => Ok(self.refuse(&refusal).await),
-            // Identity brokering is not built, and the local login must not stand in for it.
-            Ok(Step::Redirect(alias)) => {
-                Ok(self.refuse(&Refusal::NotBuilt(format!("identity-provider-redirector ({alias})"))).await)
-            }
-            Ok(Step::Ask(prompt)) => match prompt.authenticator {
-                Authenticator::ChooseUser | Authenticator::ResetEmail if self.has_read_mail() => {
-                    let user = self.user.clone();
-                    self.prove(&prompt.execution, user.as_ref(), "").await?;
-                    Box::pin(self.next()).await
-                }
-                Authenticator::ResetEmail => Ok(self.refuse(&Refusal::NoWay).await),
-                _ if self.request.silent => Ok(self.tell(Refused::LoginRequired).await),
-                _ => self.page(&prompt, notice).await,
-            },
-            // Boxed: who is shown a page carries none of it along.
-            Ok(Step::Done(_)) => Box::pin(self.after_flow()).await,
-        }
-    }
-
-    /// Whether this tab came by a link for a forgotten password that was mailed to its user.
-    fn has_read_mail(&self) -> bool {
-        let (Some(link), Some(user)) = (&self.tab.link, &self.user) else { return false };
-        self.tab.door == Door::ResetCredentials
-            && self.tab.user.is_some()
-            && user.user.email.as_ref() == Some(&link.email)
-    }
-
-    async fn after_flow(&mut self) -> Result<Response, Error> {
-        let Some(user) = self.user.clone() else {
-            return Ok(self.refuse(&Refusal::NoWay).await);
-        };
-        // The client named whom it means: a code for anybody else would sign the wrong person in there.
-        if self.request.subject.as_deref().is_some_and(|subject| subject != user.user.id.as_str()) {
-            return Ok(self.tell(Refused::LoginRequired).await);
-        }
-        match actions::due(self, &user).await? {
-            Err(not_built) => return Ok(self.refuse(&Refusal::NotBuilt(not_built)).await),
-            Ok(Some(action)) if self.request.silent => {
-                tracing::debug!(?action, "prompt=none, and an action is due");
-                return Ok(self.tell(Refused::InteractionRequired).await);
-            }
-            Ok(Some(action)) => return Ok(self.go_to(action.alias())),
-            Ok(None) => {}
-        }
-        if let Some(link) = self.tab.link.clone().filter(|link| link.ends_here) {
-            return self.end_here(&link).await;
-        }
-        if !self.take_link().await? {
-            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "expiredActionMessage")));
-        }
-        let required = self.required_level();
-        let is_too_weak = Some(self.completion.level.unwrap_or(1)) < required;
-        if self.tab.door != Door::SignIn && (is_too_weak || self.completion.forces_login) {
-            // A reset or registration must not be a way around the step-up of the browser flow.
-            self.enter_new_tab(Door::SignIn);
-            self.tab.attempted.clone_from(&user.user.username);
-            return Box::pin(self.next_saying(Notice::SignInToContinue)).await;
-        }
-        // A browser flow without levels cannot step up. It ends at level 1, and `acr` says so.
-        if self.completion.is_below(required) {
-            return Ok(self.refuse(&Refusal::LevelNotReached).await);
-        }
-        if consent::is_due(self, &user).await? {
-            if self.request.silent {
-                return Ok(self.tell(Refused::InteractionRequired).await);
-            }
-            return Ok(self.go_to(consent::EXECUTION));
-        }
-        self.finish(user).await
-    }
-
-    /// All that a mailed link asked for is done, and it was not this browser that asked: nobody is signed in.
-    async fn end_here(&mut self, link: &FollowedLink) -> Result<Response, Error> {
-        self.take_link().await?;
-        self.event("EXECUTE_ACTIONS", None, &[]);
-        self.forget_tab();
-        let response = view::account_updated(self, link.redirect_uri.as_deref());
-        Ok(self.with_cookies(response))
     }
 
     /// Uses the link up that this login came by; says whether it was still there to be used.

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    command::{Hash, NewClientSession, NewCode},
+    command::{Hash, NewClientSession, NewCode, Notice},
     session::{Kind, Notes, UserSession},
 };
 use keyraft_core::{ClientView, Error, RealmView, UserRecord};
-use keyraft_model::{InvitationId, ScopeId, UnixMs};
+use keyraft_model::{Client, InvitationId, ScopeId, UnixMs};
 use keyraft_web::{CookieJar, RequestOrigin, extract::Locales};
 use serde::{Deserialize, Serialize};
 
@@ -124,6 +124,9 @@ pub enum Refused {
 
 /// A protocol that sends people to sign in.
 pub trait Protocol: Send + Sync {
+    /// The value of `protocol` in the settings of its clients.
+    fn id(&self) -> &'static str;
+
     /// What to start once the person is known. `sid` is the session that will hold it.
     ///
     /// # Errors
@@ -169,6 +172,15 @@ pub trait Protocol: Send + Sync {
         which: &'a [(String, Kind)],
     ) -> BoxFuture<'a, Result<(), Error>>;
 
+    /// Notifies a client that a session has ended. Succeeds without a request if the client wants no notification.
+    fn notify_logout<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        client: &'a ClientView,
+        notice: &'a Notice,
+        now: UnixMs,
+    ) -> BoxFuture<'a, Result<(), Error>>;
+
     /// The answer that tells the client why there is no outcome.
     fn refuse<'a>(
         &'a self,
@@ -176,6 +188,42 @@ pub trait Protocol: Send + Sync {
         request: &'a LoginRequest,
         why: Refused,
     ) -> BoxFuture<'a, Response>;
+}
+
+/// The registered protocols. Login and logout both find a client's protocol here.
+#[derive(Clone)]
+pub struct Protocols {
+    default: Arc<dyn Protocol>,
+    others: Vec<Arc<dyn Protocol>>,
+}
+
+impl Protocols {
+    /// Starts with the protocol of clients that name none.
+    pub fn new(default: Arc<dyn Protocol>) -> Self {
+        Self { default, others: Vec::new() }
+    }
+
+    /// Registers a further protocol.
+    #[must_use]
+    pub fn with(mut self, protocol: Arc<dyn Protocol>) -> Self {
+        self.others.push(protocol);
+        self
+    }
+
+    /// The protocol of a client.
+    ///
+    /// A client of an unregistered protocol gets the default one. It cannot start a login, because every protocol's
+    /// endpoints refuse the clients of other protocols, but an email action link can name it.
+    pub fn of(&self, client: &Client) -> &Arc<dyn Protocol> {
+        let is_named = |protocol: &&Arc<dyn Protocol>| client.protocol.as_deref() == Some(protocol.id());
+        self.others.iter().find(is_named).unwrap_or(&self.default)
+    }
+}
+
+impl std::fmt::Debug for Protocols {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_list().entry(&self.default.id()).entries(self.others.iter().map(|other| other.id())).finish()
+    }
 }
 
 /// What was started.
@@ -190,3 +238,6 @@ pub struct Granted<'a> {
     /// Whether [`Grant::device`] was still waiting, and is let in.
     pub has_device: bool,
 }
+
+#[cfg(test)]
+mod tests;

@@ -2,13 +2,7 @@
 
 use axum::{extract::State, response::Response};
 
-use crate::{
-    arrival::{Arrival, Submitted},
-    auth_session::Door,
-    authenticate,
-    login::Login,
-    view,
-};
+use crate::{arrival::Arrival, auth_session::Door, authenticate, extract::Submitted, login::Login, view};
 
 /// `GET`: the first page of the flow.
 pub(crate) async fn show(State(login): State<Login>, arrival: Arrival) -> Response {

@@ -8,9 +8,9 @@ use keyraft_web::Fields;
 
 use crate::{
     actions::{self, Done, Prepared},
-    arrival::{Arrived, Submitted},
     auth_session::Door,
     consent,
+    extract::{Arrived, Submitted},
     journey::Journey,
     view::{self, Notice},
 };

@@ -3,13 +3,7 @@
 use axum::{extract::State, response::Response};
 use http::StatusCode;
 
-use crate::{
-    arrival::{Arrival, Submitted},
-    auth_session::Door,
-    authenticate,
-    login::Login,
-    view,
-};
+use crate::{arrival::Arrival, auth_session::Door, authenticate, extract::Submitted, login::Login, view};
 
 /// `GET`: the page that asks who it is. Somebody who comes without a login in progress begins one.
 pub(crate) async fn show(State(login): State<Login>, arrival: Arrival) -> Response {
@@ -19,7 +13,7 @@ pub(crate) async fn show(State(login): State<Login>, arrival: Arrival) -> Respon
         }
         Ok(None) => match arrival.account(&login).await {
             Ok(Some(browser)) => {
-                let request = login.parts().protocol.unasked(&browser, None);
+                let request = login.protocol_of(&browser).unasked(&browser, None);
                 login.begin_at(Door::ResetCredentials, browser, request).await
             }
             Ok(None) => view::error_at(&arrival, StatusCode::BAD_REQUEST, "invalidRequestMessage"),

@@ -1,28 +1,23 @@
 //! From a journey to a page: fills the page structs, decides nothing.
 
-mod actions;
 mod errors;
 mod links;
-mod registration;
 mod steps;
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::{UserRecord, user_profile::Fault};
+use keyraft_core::{UserRecord, consent_screen::Asked, user_profile::Fault};
 use keyraft_model::MultiAttributes;
 use keyraft_web::{Frame, Messages, Page, layout, messages::RealmLocales};
 
 pub(crate) use self::{
-    actions::action,
     errors::{
         already_member, cookies_missing, disabled, error, error_at, error_with_way_back, no_realm,
         not_member, other_user, page_expired, step_not_available, unavailable, unavailable_without_realm,
     },
     links::{Confirmation, account_updated, confirm_link, email_verified},
-    registration::registration,
     steps::{StepForm, name_of, name_to_fill, remember, select_authenticator, step},
 };
 use crate::{
-    consent as consents,
     journey::Journey,
     pages::{ConsentPage, ConsentScope},
     protocol::Browser,
@@ -70,7 +65,7 @@ pub(crate) fn messages(browser: &Browser, ui_locales: Option<&str>) -> Messages 
     Messages::for_locale(&browser.realm.realm, &wishes)
 }
 
-fn texts(journey: &Journey) -> Messages {
+pub(crate) fn texts(journey: &Journey) -> Messages {
     messages(&journey.browser, journey.request.ui_locales.as_deref())
 }
 
@@ -82,11 +77,11 @@ pub(crate) fn texts_for(journey: &Journey, user: &UserRecord) -> Messages {
     Messages::for_locale(&journey.browser.realm.realm, &wishes)
 }
 
-fn client_name<'a>(browser: &'a Browser, t: &'a Messages) -> String {
+pub(crate) fn client_name<'a>(browser: &'a Browser, t: &'a Messages) -> String {
     t.resolve(browser.client.client.title()).into_owned()
 }
 
-fn frame<'a>(journey: &'a Journey, t: &'a Messages, client: &'a str) -> Frame<'a> {
+pub(crate) fn frame<'a>(journey: &'a Journey, t: &'a Messages, client: &'a str) -> Frame<'a> {
     let realm = &journey.browser.realm.realm;
     let frame = Frame::new(t, realm.title(), &journey.browser.origin.root).to(Some(client));
     let languages = RealmLocales::of(realm).supported;
@@ -112,11 +107,11 @@ fn handed_over(text: &str, user: &keyraft_model::User, t: &Messages) -> Option<S
 }
 
 /// The page that asks what an application may do.
-pub(crate) fn consent(journey: &Journey, user: &UserRecord) -> Response {
+pub(crate) fn consent(journey: &Journey, user: &UserRecord, scopes: Vec<Asked<'_>>) -> Response {
     let t = texts(journey);
     let client = client_name(&journey.browser, &t);
     let frame = frame(journey, &t, &client);
-    let scopes: Vec<_> = consents::asked_for(journey, user)
+    let scopes: Vec<_> = scopes
         .into_iter()
         .map(|asked| ConsentScope {
             text: t.resolve(asked.text).into_owned(),

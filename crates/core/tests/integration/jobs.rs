@@ -1,7 +1,10 @@
 //! Jobs in the background: one node does them, and another when that one is gone.
 
 use std::{
-    sync::atomic::{AtomicU32, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
     time::Duration,
 };
 
@@ -33,20 +36,20 @@ async fn one_node_does_the_jobs_and_another_takes_over_when_it_is_gone() {
         hurries: false,
         name: "here",
         every,
-        round: |_| {
+        round: Arc::new(|_| {
             HERE.fetch_add(1, Ordering::SeqCst);
             // A round that panics is not the last.
             Box::pin(async { panic!("as bad as it gets") })
-        },
+        }),
     };
     let at_there = Job {
         hurries: false,
         name: "there",
         every,
-        round: |_| {
+        round: Arc::new(|_| {
             THERE.fetch_add(1, Ordering::SeqCst);
             Box::pin(async { Ok(()) })
-        },
+        }),
     };
 
     let first = tokio::spawn(jobs::run(here.clone(), vec![at_here], Pulse::new("here")));
@@ -71,10 +74,10 @@ async fn one_node_does_the_jobs_and_another_takes_over_when_it_is_gone() {
         hurries: false,
         name: "again",
         every,
-        round: |_| {
+        round: Arc::new(|_| {
             HERE.fetch_add(1, Ordering::SeqCst);
             Box::pin(async { Ok(()) })
-        },
+        }),
     };
     let after = tokio::spawn(jobs::run(third, vec![again], Pulse::new("third")));
     within(Duration::from_secs(3), "a lease given back is free at once", async || count(&HERE) > done).await;

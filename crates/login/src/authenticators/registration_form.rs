@@ -1,5 +1,6 @@
 //! `registration-page-form`: creates an account, with the form actions of its sub-flow.
 
+pub(super) mod page;
 mod parts;
 mod recaptcha;
 

@@ -40,9 +40,7 @@ impl Journey {
     ) -> Event {
         let is_known = user.is_some();
         let mut told: Attributes = self
-            .login
-            .parts()
-            .protocol
+            .protocol()
             .told(&self.request)
             .into_iter()
             .filter(|(name, _)| is_told(name, kind, error, is_known))

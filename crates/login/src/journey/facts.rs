@@ -15,7 +15,7 @@ const MAX_AUTH_AGE_SECS: i64 = 300;
 
 impl Journey {
     /// Runs the flow for a user with credentials of these types.
-    pub(super) fn interpret(&self, credentials: &[&str]) -> Result<Step, Refusal> {
+    pub(crate) fn interpret(&self, credentials: &[&str]) -> Result<Step, Refusal> {
         let (realm, user) = (&*self.browser.realm, self.user.as_deref());
         let scopes: Vec<&str> =
             realm.scopes_of(&self.request.scopes).map(|scope| scope.name.as_str()).collect();
@@ -49,11 +49,11 @@ impl Journey {
     }
 
     /// The level below which the client gets no code: that of an essential `acr` claim, or the client's minimum.
-    pub(super) fn required_level(&self) -> Option<i64> {
+    pub(crate) fn required_level(&self) -> Option<i64> {
         if self.request.demands_level {
             return self.request.level;
         }
-        self.request.level.min(self.login.parts().protocol.minimum_level(&self.browser))
+        self.request.level.min(self.protocol().minimum_level(&self.browser))
     }
 
     /// The live session that this login goes on with: of the person who signs in, as far as that is known.
@@ -86,7 +86,7 @@ impl Journey {
 }
 
 /// When the person of the live session last proved who he is.
-pub(super) fn auth_time(journey: &Journey) -> UnixMs {
+pub(crate) fn auth_time(journey: &Journey) -> UnixMs {
     let Some(identity) = &journey.identity else { return journey.now };
     let noted = identity.session.notes.get("AUTH_TIME").and_then(|secs| secs.parse().ok());
     // In an impersonated session he never did: its start must not let an administrator set his password.

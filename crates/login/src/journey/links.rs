@@ -3,6 +3,7 @@
 use url::form_urlencoded::Serializer;
 
 use super::Journey;
+use crate::auth_session::Door;
 
 /// The links of one page. What continues the login is the same in all of them, and sealed once.
 pub(crate) struct Links<'a> {
@@ -23,6 +24,21 @@ impl Journey {
             continuation.push_str(&data);
         }
         Links { journey: self, base: self.browser.origin.issuer(&self.browser.realm.realm), continuation }
+    }
+
+    /// The address of one of the login's own endpoints, with what continues this login.
+    pub(crate) fn url(&self, endpoint: &str, execution: Option<&str>, with_code: bool) -> String {
+        self.links().to(endpoint, execution, with_code)
+    }
+
+    /// The endpoint that shows and takes the steps of the flow that is walked.
+    pub(crate) fn endpoint(&self) -> &'static str {
+        match self.tab.door {
+            // Their own addresses begin anew.
+            Door::ResetCredentials if self.tab.proven.is_empty() => "reset-credentials",
+            Door::Registration if self.tab.proven.is_empty() => "registration",
+            Door::SignIn | Door::Link | Door::ResetCredentials | Door::Registration => "authenticate",
+        }
     }
 }
 

@@ -87,7 +87,7 @@ impl Journey {
             return Ok(Some(Refusal::LevelNotReached));
         }
         if self.completion.requires_membership {
-            let aliases = self.login.parts().protocol.organizations(&self.browser, &self.request);
+            let aliases = self.protocol().organizations(&self.browser, &self.request);
             if let Err(refusal) = organization::check_membership(&self.browser.realm, user, &aliases) {
                 return Ok(Some(refusal));
             }
@@ -95,7 +95,7 @@ impl Journey {
         self.limited(user).refusal(self.core()).await
     }
 
-    pub(super) fn limited<'a>(&'a self, user: &'a UserRecord) -> LimitedLogin<'a> {
+    pub(crate) fn limited<'a>(&'a self, user: &'a UserRecord) -> LimitedLogin<'a> {
         LimitedLogin {
             limits: &self.completion.session_limits,
             realm: &self.browser.realm.realm.id,
@@ -106,7 +106,7 @@ impl Journey {
     }
 
     /// The session's note of levels after this login; `None` if this login reached none.
-    pub(super) fn levels_to_note(&self) -> Option<String> {
+    pub(crate) fn levels_to_note(&self) -> Option<String> {
         let new = &self.completion.new_levels;
         let mut all =
             self.continued().map(|identity| levels::reached_in(&identity.session)).unwrap_or_default();
@@ -175,14 +175,14 @@ impl Journey {
     }
 
     /// The alias of the flow that runs. A client policy or the client can override the browser flow.
-    pub(super) fn flow_alias(&self) -> Cow<'_, str> {
+    pub(crate) fn flow_alias(&self) -> Cow<'_, str> {
         let realm = &self.browser.realm;
         match self.tab.door {
             Door::SignIn | Door::Link => {}
             Door::ResetCredentials => return Cow::from(&realm.realm.reset_credentials_flow),
             Door::Registration => return Cow::from(&realm.realm.registration_flow),
         }
-        if let Some(alias) = self.login.parts().protocol.browser_flow(&self.request) {
+        if let Some(alias) = self.protocol().browser_flow(&self.request) {
             return Cow::from(alias);
         }
         let overridden = self.browser.client.client.authentication_flow_binding_overrides.get("browser");

@@ -1,13 +1,13 @@
 //! The parts that the pages of a flow's steps share, and the page that lists a step's alternatives.
 
 use axum::response::{IntoResponse as _, Response};
+use keyraft_core::flows::providers::Authenticator;
 use keyraft_model::FlowId;
 use keyraft_web::{Frame, Html, Messages, Page, layout};
 
 use super::{Notice, client_name, frame, texts};
 use crate::{
     auth_session::Door,
-    authenticators,
     flow::Prompt,
     identity::{self, REMEMBER_ME},
     journey::Journey,
@@ -75,10 +75,7 @@ pub(crate) fn select_authenticator(journey: &Journey, prompt: &Prompt) -> Respon
 }
 
 fn offered(prompt: &Prompt) -> impl Iterator<Item = (&FlowId, &'static str)> {
-    prompt
-        .alternatives
-        .iter()
-        .filter_map(|(id, authenticator)| Some((id, authenticators::label(*authenticator)?)))
+    prompt.alternatives.iter().filter_map(|(id, authenticator)| Some((id, label(*authenticator)?)))
 }
 
 fn said<'a>(
@@ -140,4 +137,19 @@ pub(crate) fn remember(journey: &Journey) -> Option<Remember> {
         checked: journey.tab.remember_me || journey.browser.cookies.get(REMEMBER_ME).is_some(),
         span: realm.session_idle(true),
     })
+}
+
+/// The prefix of the message keys that describe an authenticator under "try another way". `None` for those that are
+/// of no use to pick.
+fn label(authenticator: Authenticator) -> Option<&'static str> {
+    use Authenticator as A;
+    match authenticator {
+        A::AllowAccess => Some("allow-access"),
+        A::OtpForm => Some("otp"),
+        A::PasswordForm => Some("password"),
+        A::ResetEmail => Some("reset-credential-email"),
+        A::UsernameForm => Some("auth-username-form"),
+        A::UsernamePasswordForm => Some("auth-username-password-form"),
+        _ => None,
+    }
 }

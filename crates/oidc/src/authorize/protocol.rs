@@ -7,12 +7,12 @@ use axum::response::Response;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode};
-use keyraft_cluster::command::{NewClientSession, NewCode};
+use keyraft_cluster::command::{NewClientSession, NewCode, Notice};
 use keyraft_cluster::session::{Kind, Notes};
 use keyraft_core::client_policies::{Context, Effects, Event};
-use keyraft_core::{Core, Error, limits};
+use keyraft_core::{ClientView, Core, Error, RealmView, limits};
 use keyraft_login::protocol::{Browser, Finished, Grant, Granted, LoginRequest, Protocol, Refused, Told};
-use keyraft_model::{Client, DurationMs, Realm};
+use keyraft_model::{Client, DurationMs, Realm, UnixMs};
 use keyraft_web::Fields;
 use keyraft_web::page::redirect;
 use keyraft_wire::oauth::{ErrorCode, ResponseType};
@@ -34,6 +34,10 @@ pub struct OpenIdConnect {
 }
 
 impl Protocol for OpenIdConnect {
+    fn id(&self) -> &'static str {
+        "openid-connect"
+    }
+
     fn grant(
         &self,
         browser: &Browser,
@@ -161,6 +165,16 @@ impl Protocol for OpenIdConnect {
             backchannel::end_several(&self.core, (&browser.realm, &issuer), which).await.map(drop)
         }
         .boxed()
+    }
+
+    fn notify_logout<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        client: &'a ClientView,
+        notice: &'a Notice,
+        now: UnixMs,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        backchannel::post_logout_token(&self.core, realm, client, notice, now).boxed()
     }
 
     fn refuse<'a>(

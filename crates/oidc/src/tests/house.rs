@@ -96,7 +96,10 @@ impl House {
         let hasher = Hasher::with_threads(1).unwrap();
         let core = Core::new(store, cluster, hasher, keys, Outbound::new(true).unwrap());
         seed(&core).await;
-        let login = Login::new(core.clone(), Arc::new(OpenIdConnect::new(core.clone())));
+        let login = Login::new(
+            core.clone(),
+            keyraft_login::protocol::Protocols::new(Arc::new(OpenIdConnect::new(core.clone()))),
+        );
         let router =
             crate::router(Oidc::new(core.clone(), login.clone())).merge(keyraft_login::router(login));
         let hostname = Hostname { follow_host: true, ..Hostname::default() };

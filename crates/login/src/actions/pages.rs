@@ -6,7 +6,7 @@ use keyraft_core::{UserRecord, required_actions::Action, user_profile::Fault};
 use keyraft_model::MultiAttributes;
 use keyraft_web::{Messages, Page, layout};
 
-use super::{Notice, client_name, error, frame, texts, unavailable};
+use crate::view::{Notice, client_name, error, frame, texts, unavailable};
 use crate::{
     actions,
     journey::Journey,
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The page of a required action.
-pub(crate) fn action(journey: &Journey, action: Action, notice: &Notice) -> Response {
+pub(crate) fn page(journey: &Journey, action: Action, notice: &Notice) -> Response {
     let Some(user) = &journey.user else {
         return error(journey, StatusCode::BAD_REQUEST, "sessionNotActiveMessage");
     };
@@ -170,7 +170,7 @@ fn update_profile(journey: &Journey, action: Action, user: &UserRecord, notice: 
 }
 
 /// The fields of the profile that its owner sees; his name only where he may choose it.
-pub(super) fn profile_fields(
+pub(crate) fn profile_fields(
     journey: &Journey,
     t: &Messages,
     given: &MultiAttributes,
@@ -205,6 +205,6 @@ pub(super) fn profile_fields(
     fields
 }
 
-pub(super) fn plain(value: &serde_json::Value) -> String {
+pub(crate) fn plain(value: &serde_json::Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }

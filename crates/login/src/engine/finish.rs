@@ -10,14 +10,13 @@ use keyraft_cluster::{
     session::{Kind, UserSession},
 };
 use keyraft_core::{Error, UserRecord, sessions, sessions::Started};
-use keyraft_crypto::{digest, encoding};
 use keyraft_model::{DurationMs, Event, UnixMs};
 use keyraft_web::device;
 
-use super::{Journey, facts};
 use crate::{
     flow::levels,
     identity::{self, REMEMBER_ME},
+    journey::{Journey, facts},
     protocol::{Finished, Grant, Granted, Refused, Told},
     second_factor, view,
 };
@@ -44,7 +43,7 @@ impl Journey {
             || handle::new_sid(&realm.realm.id, &user.user.id),
             |identity| identity.session.sid.clone(),
         );
-        let grant = match self.login.parts().protocol.grant(&self.browser, &self.request, &finished, &sid) {
+        let grant = match self.protocol().grant(&self.browser, &self.request, &finished, &sid) {
             Ok(grant) => grant,
             Err(why) => return Ok(self.tell(why).await),
         };
@@ -65,7 +64,7 @@ impl Journey {
                 self.end_displaced_sessions(&user, &session.sid).await?;
                 self.sign_in(&session, &user.user.username, now).await?;
                 let granted = Granted { session: &session, secret: &secret, now, has_device };
-                let protocol = Arc::clone(&self.login.parts().protocol);
+                let protocol = Arc::clone(self.protocol());
                 let (response, told) =
                     protocol.respond(&self.browser, &self.request, &finished, granted).await;
                 self.tell_of_login(&session, &user, told);
@@ -84,7 +83,7 @@ impl Journey {
         let login = self.limited(user);
         let displaced = login.displaced(self.core(), sid).await?;
         if !displaced.is_empty() {
-            self.login.parts().protocol.end(&self.browser, &displaced).await?;
+            self.protocol().end(&self.browser, &displaced).await?;
         }
         for (sid, _) in &displaced {
             let ip = self.browser.origin.client_ip.to_string();
@@ -95,7 +94,7 @@ impl Journey {
 
     /// The event of a login that ended well.
     fn tell_of_login(&self, session: &UserSession, user: &UserRecord, carried: Told) {
-        let told = self.login.parts().protocol.told(&self.request).into_iter().chain(carried);
+        let told = self.protocol().told(&self.request).into_iter().chain(carried);
         let asks = self.browser.client.client.consent_required || self.request.demands_consent;
         let consent = if asks { "consent_granted" } else { "no_consent_required" };
         let name = if self.tab.attempted.is_empty() { &user.user.username } else { &self.tab.attempted };
@@ -208,12 +207,6 @@ impl Journey {
         let (view, realm) = (self.core().sessions.view().await?, &self.browser.realm.realm.id);
         Ok(view.is_login_taken(realm, user, &self.login_id())
             || view.is_proof_void(realm, user, self.tab.proven_at))
-    }
-
-    /// The id of this login: of this tab in this browser.
-    pub(crate) fn login_id(&self) -> String {
-        let text = format!("{}|{}", self.browser_id, self.tab_id);
-        encoding::base64url(&digest::sha256(text.as_bytes()))
     }
 
     async fn sign_in(&mut self, session: &UserSession, username: &str, now: UnixMs) -> Result<(), Error> {

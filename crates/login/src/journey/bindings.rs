@@ -1,61 +1,14 @@
-//! How a login begins: in a new tab, at one of the realm's doors.
+//! Switches a login between the realm's flow bindings, and checks which of them are available.
 
-use axum::response::Response;
-use http::StatusCode;
 use keyraft_core::flows::providers::Authenticator;
-use keyraft_web::page::redirect;
 
 use super::Journey;
 use crate::{
     auth_session::{self, Door, Tab},
     flow::{self, Facts, Progress, Step},
-    login::{BROWSER, Login},
-    protocol::{Browser, LoginRequest},
-    view,
 };
 
 impl Journey {
-    /// A login that begins now, in a new tab.
-    pub(crate) async fn begin(login: Login, browser: Browser, request: LoginRequest, door: Door) -> Response {
-        match Self::in_new_tab(login, browser, request).await {
-            Ok(mut journey) => {
-                if door != Door::SignIn {
-                    journey.enter(door);
-                }
-                journey.advance().await
-            }
-            Err(response) => *response,
-        }
-    }
-
-    /// The same client's request once more, with nothing proven: the browser is sent to where it begins.
-    pub(crate) async fn restart(login: Login, browser: Browser, request: LoginRequest) -> Response {
-        match Self::in_new_tab(login, browser, request).await {
-            Ok(journey) => {
-                let url = journey.url("authenticate", None, false);
-                journey.with_cookies(redirect(StatusCode::FOUND, &url))
-            }
-            Err(response) => *response,
-        }
-    }
-
-    async fn in_new_tab(
-        login: Login,
-        browser: Browser,
-        request: LoginRequest,
-    ) -> Result<Self, Box<Response>> {
-        let browser_id =
-            browser.cookies.get(BROWSER).map_or_else(auth_session::new_browser_id, str::to_owned);
-        let made = Self::new(login, browser, request, browser_id, auth_session::new_tab_id()).await;
-        let mut journey = made.map_err(|(browser, error)| Box::new(view::unavailable(&browser, &error)))?;
-        if !journey.request.silent && !auth_session::fits(&journey.request) {
-            journey.event("LOGIN_ERROR", Some("invalid_request"), &[]);
-            return Err(Box::new(view::error(&journey, StatusCode::BAD_REQUEST, "requestTooLargeMessage")));
-        }
-        journey.keep_browser();
-        Ok(journey)
-    }
-
     /// Begins another of the realm's flows in this tab: with nothing proven, whoever is signed in.
     pub(crate) fn enter(&mut self, door: Door) {
         self.tab = Tab { door, ..Tab::default() };

@@ -4,12 +4,13 @@ use axum::response::{IntoResponse as _, Response};
 use keyraft_model::FlowId;
 use keyraft_web::{Notice, Page, Tone, headers::ContentPolicy};
 
-use super::{Notice as Said, actions::profile_fields, client_name, frame, texts};
+use super::{Parts, Password};
 use crate::{
-    authenticators::registration_form::{Parts, Password},
-    invitation::Invited,
+    actions::pages::{plain, profile_fields},
+    invited::Invited,
     journey::Journey,
     pages::{NewPassword, RegistrationPage, password_rules},
+    view::{Notice as Said, client_name, frame, texts},
 };
 
 /// The form of a new account, empty or as it was typed.
@@ -38,7 +39,7 @@ pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said)
     let parts = Parts::of(&journey.browser.realm, execution);
     let said = |wanted: &str| {
         let fault = faults.iter().find(|fault| fault.field == wanted)?;
-        let arguments: Vec<String> = fault.params.iter().map(super::actions::plain).collect();
+        let arguments: Vec<String> = fault.params.iter().map(plain).collect();
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         Some(t.with(&fault.message, &arguments).into_owned())
     };

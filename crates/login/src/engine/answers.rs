@@ -5,11 +5,10 @@ use http::StatusCode;
 use keyraft_core::{Error, required_actions::Action};
 use keyraft_web::page::redirect;
 
-use super::Journey;
 use crate::{
-    auth_session::Door,
-    authenticators,
+    actions, authenticators,
     flow::{Prompt, Refusal},
+    journey::Journey,
     protocol::Refused,
     view::{self, Notice},
 };
@@ -38,7 +37,7 @@ impl Journey {
             self.tab.recent = self.continued().map(|identity| identity.session.sid.clone());
         }
         self.keep_tab();
-        self.with_cookies(view::action(self, action, notice))
+        self.with_cookies(actions::page(self, action, notice))
     }
 
     /// Tells the client why there is no outcome.
@@ -54,7 +53,7 @@ impl Journey {
         if error.is_some() {
             self.event("LOGIN_ERROR", error, &[]);
         }
-        let response = self.login.parts().protocol.refuse(&self.browser, &self.request, why).await;
+        let response = self.protocol().refuse(&self.browser, &self.request, why).await;
         self.with_cookies(response)
     }
 
@@ -91,20 +90,5 @@ impl Journey {
             Refusal::NoWay | Refusal::NoCredential => page(StatusCode::BAD_REQUEST, "invalidUserMessage"),
             Refusal::Broken(_) => page(StatusCode::BAD_REQUEST, "internalServerError"),
         })
-    }
-
-    /// The address of one of the login's own endpoints, with what continues this login.
-    pub(crate) fn url(&self, endpoint: &str, execution: Option<&str>, with_code: bool) -> String {
-        self.links().to(endpoint, execution, with_code)
-    }
-
-    /// The endpoint that shows and takes the steps of the flow that is walked.
-    pub(crate) fn endpoint(&self) -> &'static str {
-        match self.tab.door {
-            // Their own addresses begin anew.
-            Door::ResetCredentials if self.tab.proven.is_empty() => "reset-credentials",
-            Door::Registration if self.tab.proven.is_empty() => "registration",
-            Door::SignIn | Door::Link | Door::ResetCredentials | Door::Registration => "authenticate",
-        }
     }
 }

@@ -1,0 +1,76 @@
+//! How a login begins: in a new tab, at one of the realm's doors.
+
+use axum::response::Response;
+use futures::future::BoxFuture;
+use http::StatusCode;
+use keyraft_web::page::redirect;
+
+use crate::{
+    auth_session::{self, Door},
+    journey::Journey,
+    login::{BROWSER, Login},
+    protocol::{Browser, LoginRequest},
+    view,
+};
+
+impl Login {
+    /// Begins a login for a request that the protocol has found to be in order, and gives the answer to it:
+    /// a page, or the way back to the client.
+    pub async fn begin(&self, browser: Browser, request: LoginRequest) -> Response {
+        self.begin_at(Door::SignIn, browser, request).await
+    }
+
+    /// The same by way of an address that the browser may ask again: what it asked now cannot be asked twice.
+    pub fn begin_once(&self, browser: Browser, request: LoginRequest) -> BoxFuture<'_, Response> {
+        Box::pin(Journey::restart(self.clone(), browser, request))
+    }
+
+    /// The same at another door: with a forgotten password, or for a new account. Where the realm keeps it shut the
+    /// answer says so.
+    pub fn begin_at(&self, door: Door, browser: Browser, request: LoginRequest) -> BoxFuture<'_, Response> {
+        Box::pin(Journey::begin(self.clone(), browser, request, door))
+    }
+}
+
+impl Journey {
+    /// A login that begins now, in a new tab.
+    pub(crate) async fn begin(login: Login, browser: Browser, request: LoginRequest, door: Door) -> Response {
+        match Self::in_new_tab(login, browser, request).await {
+            Ok(mut journey) => {
+                if door != Door::SignIn {
+                    journey.enter(door);
+                }
+                journey.advance().await
+            }
+            Err(response) => *response,
+        }
+    }
+
+    /// The same client's request once more, with nothing proven: the browser is sent to where it begins.
+    pub(crate) async fn restart(login: Login, browser: Browser, request: LoginRequest) -> Response {
+        match Self::in_new_tab(login, browser, request).await {
+            Ok(journey) => {
+                let url = journey.url("authenticate", None, false);
+                journey.with_cookies(redirect(StatusCode::FOUND, &url))
+            }
+            Err(response) => *response,
+        }
+    }
+
+    async fn in_new_tab(
+        login: Login,
+        browser: Browser,
+        request: LoginRequest,
+    ) -> Result<Self, Box<Response>> {
+        let browser_id =
+            browser.cookies.get(BROWSER).map_or_else(auth_session::new_browser_id, str::to_owned);
+        let made = Self::new(login, browser, request, browser_id, auth_session::new_tab_id()).await;
+        let mut journey = made.map_err(|(browser, error)| Box::new(view::unavailable(&browser, &error)))?;
+        if !journey.request.silent && !auth_session::fits(&journey.request) {
+            journey.event("LOGIN_ERROR", Some("invalid_request"), &[]);
+            return Err(Box::new(view::error(&journey, StatusCode::BAD_REQUEST, "requestTooLargeMessage")));
+        }
+        journey.keep_browser();
+        Ok(journey)
+    }
+}

@@ -1,0 +1,74 @@
+//! Looks up an invitation to an organization that can be accepted now.
+
+use keyraft_core::{Core, Error, RealmView, action_tokens::ActionToken, organizations};
+use keyraft_model::{Invitation, InvitationId, MultiAttributes, UnixMs, text};
+
+/// What is said of a link that was used, taken back or replaced by another one.
+pub(crate) const STALE: &str = "staleInviteOrgLink";
+
+/// What is said where the organization takes nobody at present.
+pub(crate) const CLOSED: &str = "orgDisabledMessage";
+
+/// An invitation that can be accepted now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Invited {
+    /// The invitation.
+    pub(crate) invitation: Invitation,
+    /// What the organization is called.
+    pub(crate) organization: String,
+}
+
+impl Invited {
+    /// Finds an invitation that can be accepted; the inner error is the key of what to say instead.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub(crate) async fn find(
+        core: &Core,
+        realm: &RealmView,
+        id: &InvitationId,
+        now: UnixMs,
+    ) -> Result<Result<Self, &'static str>, Error> {
+        let invitation = core.invitation(realm, id).await?.filter(|found| !found.is_expired(now));
+        let found = invitation.filter(|_| organizations::are_on(realm)).and_then(|invitation| {
+            let organization = realm.organizations.find(&invitation.organization)?;
+            Some((invitation, organization))
+        });
+        Ok(match found {
+            None => Err(STALE),
+            Some((_, organization)) if !organization.enabled => Err(CLOSED),
+            Some((invitation, organization)) => {
+                Ok(Self { invitation, organization: organization.name.clone() })
+            }
+        })
+    }
+
+    /// The one that a link is for: the link names its organization and its address too.
+    pub(crate) async fn of_link(
+        core: &Core,
+        realm: &RealmView,
+        token: &ActionToken,
+        now: UnixMs,
+    ) -> Result<Result<Self, &'static str>, Error> {
+        let found = Self::find(core, realm, &InvitationId::from(token.jti.as_str()), now).await?;
+        Ok(found.and_then(|found| {
+            let of = &found.invitation;
+            let is_same =
+                token.org_id.as_ref() == Some(&of.organization) && token.eml.as_ref() == Some(&of.email);
+            if is_same { Ok(found) } else { Err(STALE) }
+        }))
+    }
+
+    /// Whether it was sent to that address; case does not count.
+    pub(crate) fn is_for(&self, email: &str) -> bool {
+        text::lower(email) == self.invitation.email
+    }
+
+    /// What a new account begins with.
+    pub(crate) fn values(&self) -> MultiAttributes {
+        let Invitation { email, first_name, last_name, .. } = &self.invitation;
+        let known =
+            [("email", Some(email)), ("firstName", first_name.as_ref()), ("lastName", last_name.as_ref())];
+        known.into_iter().filter_map(|(name, value)| Some((name.to_owned(), vec![value?.clone()]))).collect()
+    }
+}

@@ -1,0 +1,77 @@
+//! Tests of the protocol lookup.
+
+use super::*;
+
+/// A protocol that has only an id.
+struct Named(&'static str);
+
+impl Protocol for Named {
+    fn id(&self) -> &'static str {
+        self.0
+    }
+
+    fn grant(&self, _: &Browser, _: &LoginRequest, _: &Finished, _: &str) -> Result<Grant, Refused> {
+        Err(Refused::NotAllowed)
+    }
+
+    fn browser_flow(&self, _: &LoginRequest) -> Option<String> {
+        None
+    }
+
+    fn unasked(&self, _: &Browser, _: Option<&str>) -> LoginRequest {
+        LoginRequest::default()
+    }
+
+    fn minimum_level(&self, _: &Browser) -> Option<i64> {
+        None
+    }
+
+    fn organizations(&self, _: &Browser, _: &LoginRequest) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn told(&self, _: &LoginRequest) -> Told {
+        Vec::new()
+    }
+
+    fn respond<'a>(
+        &'a self,
+        _: &'a Browser,
+        _: &'a LoginRequest,
+        _: &'a Finished,
+        _: Granted<'a>,
+    ) -> BoxFuture<'a, (Response, Told)> {
+        Box::pin(async { Default::default() })
+    }
+
+    fn end<'a>(&'a self, _: &'a Browser, _: &'a [(String, Kind)]) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn notify_logout<'a>(
+        &'a self,
+        _: &'a RealmView,
+        _: &'a ClientView,
+        _: &'a Notice,
+        _: UnixMs,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn refuse<'a>(&'a self, _: &'a Browser, _: &'a LoginRequest, _: Refused) -> BoxFuture<'a, Response> {
+        Box::pin(async { Response::default() })
+    }
+}
+
+#[test]
+fn protocol_is_found_by_the_client_setting() {
+    let protocols = Protocols::new(Arc::new(Named("openid-connect"))).with(Arc::new(Named("saml")));
+    let found = |name: Option<&str>| {
+        protocols.of(&Client { protocol: name.map(str::to_owned), ..Client::default() }).id()
+    };
+
+    assert_eq!(found(Some("saml")), "saml");
+    for name in [Some("openid-connect"), None, Some("docker-v2")] {
+        assert_eq!(found(name), "openid-connect", "{name:?}");
+    }
+}
