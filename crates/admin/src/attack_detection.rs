@@ -1,6 +1,6 @@
 //! `attack-detection/brute-force/users`.
 
-use keyraft_core::attempts;
+use keyraft_core::login_failures::BruteForceStatus;
 use keyraft_model::UserId;
 use serde_json::json;
 
@@ -9,8 +9,8 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// `GET …/{userId}`: the failures of a user; of one who is not there, none.
 pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
     let user = UserId::from(cx.parameter("userId"));
-    let view = cx.core.sessions.view().await?;
-    let failures = view.failures(&cx.realm.realm.id, &user).unwrap_or_default();
+    let BruteForceStatus { failures, is_locked_out } =
+        cx.core.brute_force_status(&cx.actor, &cx.realm, &user).await?;
     let for_ever = failures.not_before.0 == i64::MAX;
     let not_before = if for_ever { i64::MAX } else { failures.not_before.secs() };
     let address = if failures.last_ip_address.is_empty() { "n/a" } else { failures.last_ip_address.as_str() };
@@ -18,7 +18,7 @@ pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
         "failedLoginNotBefore": not_before,
         "numFailures": failures.failures,
         "numTemporaryLockouts": failures.temporary_lockouts,
-        "disabled": for_ever || view.now() < failures.not_before,
+        "disabled": is_locked_out,
         "numSecondaryAuthFailures": failures.secondary_failures,
         "lastIPFailure": address,
         "lastFailure": failures.last_failure.0,
@@ -28,15 +28,12 @@ pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/{userId}`.
 pub(crate) async fn clear(cx: Context) -> Result<Reply, Error> {
     let user = UserId::from(cx.parameter("userId"));
-    if cx.core.sessions.view().await?.failures(&cx.realm.realm.id, &user).is_none() {
-        crate::context::audit::about(None);
-    }
-    attempts::clear(&cx.core.sessions, &cx.realm.realm.id, Some(&user)).await?;
+    cx.core.clear_login_failures(&cx.actor, &cx.realm, Some(&user)).await?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE …`: of every user.
 pub(crate) async fn clear_all(cx: Context) -> Result<Reply, Error> {
-    attempts::clear(&cx.core.sessions, &cx.realm.realm.id, None).await?;
+    cx.core.clear_login_failures(&cx.actor, &cx.realm, None).await?;
     Ok(Reply::Nothing)
 }

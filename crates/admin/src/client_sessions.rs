@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::{
-    backing::Whose,
-    session::{Kind, UserSession},
-};
+use keyraft_cluster::session::{Kind, UserSession};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply, representation};
@@ -22,7 +19,7 @@ pub(crate) async fn offline_count(cx: Context) -> Result<Reply, Error> {
 
 async fn counted(cx: Context, kind: Kind) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    let count = cx.core.sessions.count_of_client(&cx.realm.realm.id, &client.client.id, kind).await?;
+    let count = cx.core.count_client_sessions(&cx.actor, &cx.realm, &client.client.id, kind).await?;
     Ok(Reply::Json(json!({"count": count})))
 }
 
@@ -40,8 +37,7 @@ async fn listed(cx: Context, kind: Kind) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let client = cx.client().await?;
     let part = (page.first, page.max.unwrap_or(usize::MAX));
-    let whose = Whose::Client(cx.realm.realm.id.clone(), client.client.id.clone());
-    let sessions = cx.core.sessions.page(&whose, kind, part).await?;
+    let sessions = cx.core.list_client_sessions(&cx.actor, &cx.realm, &client.client.id, kind, part).await?;
     shown(&cx, &sessions).await
 }
 
@@ -59,7 +55,7 @@ async fn shown(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Reply, Err
 
 /// `GET client-session-stats`: clients that have sessions; numbers are texts, as in Keycloak.
 pub(crate) async fn stats(cx: Context) -> Result<Reply, Error> {
-    let stats = cx.core.sessions.client_session_stats(&cx.realm.realm.id).await?;
+    let stats = cx.core.client_session_stats(&cx.actor, &cx.realm).await?;
     let names =
         cx.core.client_ids(&cx.realm, stats.iter().map(|(id, _, _)| id.clone()).collect::<Vec<_>>()).await?;
     let shown = stats.iter().filter_map(|(id, active, offline)| {

@@ -66,11 +66,6 @@ impl Context {
         self.parameters.get(name).map_or("", String::as_str)
     }
 
-    /// The caller's address, for the hasher's fairness.
-    pub(crate) fn ip(&self) -> String {
-        self.origin.client_ip.to_string()
-    }
-
     /// Refuses a caller without `permission`.
     ///
     /// # Errors

@@ -127,8 +127,7 @@ async fn answer(
         url: format!("{}{}", origin.admin(), parts.uri.path()),
         origin,
     };
-    let issuer = context.origin.issuer(&context.realm.realm);
-    let mut response = keyraft_core::logout::with_issuer(issuer, operation(context)).await?.into_response();
+    let mut response = operation(context).await?.into_response();
     if routes::says_no_cache(route) {
         response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     }

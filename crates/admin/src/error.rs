@@ -162,6 +162,10 @@ fn conflict(what: &str, name: &str) -> Value {
         "organization" => "A organization with the same name already exists.".to_owned(),
         "organization alias" => "A organization with the same alias already exists".to_owned(),
         "member" => "User is already a member of the organization.".to_owned(),
+        "group member" => "User is already a member of the group".to_owned(),
+        "organization identity provider" => {
+            "Identity provider already associated to the organization".to_owned()
+        }
         "invited member" => "User already a member of the organization".to_owned(),
         "pending invitation" => "User already has a pending invitation".to_owned(),
         "role" => format!("Role with name {name} already exists"),

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, links};
-use serde_json::Value;
+use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply};
 
@@ -10,15 +10,15 @@ use crate::{context::Context, error::Error, reply::Reply};
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let links = links::of_user(&cx.realm, &record.user);
-    Ok(Reply::Json(links.into_iter().cloned().map(Value::from).collect()))
+    Ok(Reply::Json(json!(links)))
 }
 
 /// `POST …/{provider}`.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let given = cx.object("FederatedIdentityRepresentation")?;
+    let input = cx.input()?;
     let provider = cx.parameter("provider");
-    let linked = cx.core.link_user(&cx.realm, &record, provider, &given, &cx.actor).await;
+    let linked = cx.core.link_user(&cx.actor, &cx.realm, &record, provider, &input).await;
     linked.map_err(|error| match error {
         CoreError::Conflict { .. } => {
             let sentence = "User is already linked with provider".to_owned();
@@ -32,7 +32,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/{provider}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let unlinked = cx.core.unlink_user(&cx.realm, &record, cx.parameter("provider")).await;
+    let unlinked = cx.core.unlink_user(&cx.actor, &cx.realm, &record, cx.parameter("provider")).await;
     unlinked.map_err(|error| match error {
         CoreError::NotFound(_) => Error::not_found("Link not found"),
         other => other.into(),

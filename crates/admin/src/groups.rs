@@ -222,7 +222,7 @@ pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn members(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_named("group-id", "Could not find group by id")?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
-    let members = cx.core.list_members(&cx.realm, &group.id, page.offset(), page.limit()).await?;
+    let members = cx.core.list_members(&cx.actor, &cx.realm, &group.id, page.offset(), page.limit()).await?;
     users::listed(&cx, &members, false).await
 }
 

@@ -1,7 +1,6 @@
 //! `users/{id}/impersonation`: the administrator's browser goes on as that user.
 
 use http::HeaderMap;
-use keyraft_core::eligibility;
 use keyraft_oidc::impersonation;
 use keyraft_web::{CookieJar, extract::segment};
 use serde_json::json;
@@ -11,11 +10,6 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// `POST …`.
 pub(crate) async fn start(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    eligibility::check_realm(&cx.realm).map_err(|_| Error::message("Realm not enabled"))?;
-    eligibility::check_user(&cx.realm, &record).map_err(|_| Error::message("User is disabled"))?;
-    if record.user.service_account_client.is_some() {
-        return Err(Error::message("Service accounts cannot be impersonated"));
-    }
     let mut cookies = CookieJar::read(&cx.headers, &cx.origin, &cx.realm.realm);
     let by = (&cx.principal, &cx.actor);
     impersonation::sign_in(&cx.oidc, (&cx.realm, &record), by, &cx.origin, &mut cookies).await?;

@@ -25,16 +25,9 @@ pub(crate) use members::{
     add as add_member, count as count_members, list as list_members, of_member, of_user, read as read_member,
     remove as remove_member,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::{
-    context::Context,
-    error::Error,
-    json::Fault,
-    reply::Reply,
-    representation::{Members, put, put_some},
-    users::attributes,
-};
+use crate::{context::Context, error::Error, json::Fault, reply::Reply, users::attributes};
 
 /// How many organizations, or members of one, a list has at most where the query does not say.
 const DEFAULT_MAX: usize = 10;
@@ -58,28 +51,10 @@ fn found(cx: &Context) -> Result<&Organization, Error> {
         .ok_or_else(|| Error::Message(StatusCode::NOT_FOUND, "Organization not found.".to_owned()))
 }
 
-/// As Keycloak's `OrganizationRepresentation`; a brief one has no attributes.
-fn shown(organization: &Organization, brief: bool) -> Members {
-    let mut shown = Members::new();
-    put(&mut shown, "id", organization.id.as_str());
-    put(&mut shown, "name", organization.name.as_str());
-    put(&mut shown, "alias", organization.alias.as_str());
-    put(&mut shown, "enabled", organization.enabled);
-    put_some(&mut shown, "description", organization.description.clone());
-    put_some(&mut shown, "redirectUrl", organization.redirect_url.clone());
-    if !brief {
-        put(&mut shown, "attributes", json!(organization.attributes));
-    }
-    if !organization.domains.is_empty() {
-        put(&mut shown, "domains", json!(organization.domains));
-    }
-    shown
-}
-
 /// A list of them, brief unless the query wants them whole.
 fn listed<'a>(cx: &Context, organizations: impl IntoIterator<Item = &'a Organization>) -> Reply {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(true);
-    Reply::Json(organizations.into_iter().map(|one| Value::Object(shown(one, brief))).collect())
+    Reply::Json(organizations.into_iter().map(|one| organizations::representation(one, brief)).collect())
 }
 
 /// Those that the query means: by attributes, and by text in the name or a domain. Who may only query sees none.
@@ -123,31 +98,31 @@ fn refused(error: CoreError) -> Error {
 /// `POST organizations`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     switched_on(&cx)?;
-    let given = cx.object("OrganizationRepresentation");
-    let given = given.map_err(|error| error.of_nothing(|| Error::message("Organization cannot be null.")))?;
-    let made = cx.core.create_organization(&cx.realm, &given).await.map_err(refused)?;
+    let input =
+        cx.input().map_err(|error| error.of_nothing(|| Error::message("Organization cannot be null.")))?;
+    let made = cx.core.create_organization(&cx.actor, &cx.realm, &input).await.map_err(refused)?;
     Ok(cx.created(made.id.as_str()))
 }
 
 /// `GET organizations/{org-id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(shown(found(&cx)?, false).into()))
+    Ok(Reply::Json(organizations::representation(found(&cx)?, false)))
 }
 
 /// `PUT organizations/{org-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
-    let given = match cx.object("OrganizationRepresentation") {
+    let input = match cx.input() {
         Err(Error::Body(Fault::Empty)) => return Err(Error::confused()),
-        given => given?,
+        input => input?,
     };
-    cx.core.update_organization(&cx.realm, organization, &given, &cx.actor).await.map_err(refused)?;
+    cx.core.update_organization(&cx.actor, &cx.realm, organization, &input).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE organizations/{org-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
-    cx.core.delete_organization(&cx.realm, &organization.id, &cx.actor).await?;
+    cx.core.delete_organization(&cx.actor, &cx.realm, &organization.id).await?;
     Ok(Reply::Nothing)
 }

@@ -12,8 +12,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT users/profile`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let given = cx.object("UPConfig")?;
-    let profile = cx.core.set_user_profile(&cx.realm, &given).await?;
+    let profile = cx.core.set_user_profile(&cx.actor, &cx.realm, &cx.input()?).await?;
     Ok(Reply::PlainJson(json!(profile)))
 }
 

@@ -1,14 +1,13 @@
 //! Keycloak's representations, member by member in its order.
 
 mod client;
-mod group;
 mod realm;
 mod role;
 mod session;
 mod user;
 
 pub(crate) use client::{Reach, client, client_scope, effective_mapper, scope_reference};
-pub(crate) use group::{GroupShape, group};
+pub(crate) use keyraft_core::groups::representation::{GroupShape, group};
 pub(crate) use realm::{realm, realm_brief, realm_outline};
 pub(crate) use role::{role, roles};
 pub(crate) use session::session;

@@ -120,19 +120,19 @@ pub(crate) async fn required_actions(cx: Context) -> Result<Reply, Error> {
 /// `GET brute-force-user`: users with how often they failed to sign in.
 pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
     let found = users::found(&cx, cx.query.page(Some(DEFAULT_MAX))?).await?;
-    let view = cx.core.sessions.view().await?;
+    let ids: Vec<_> = found.iter().map(|user| user.id.clone()).collect();
+    let statuses = cx.core.brute_force_statuses(&cx.actor, &cx.realm, &ids).await?;
     let is_protected = attempts::policy(&cx.realm.realm).is_some();
     let Reply::Json(Value::Array(mut shown)) = users::listed(&cx, &found, true).await? else {
         return Err(Error::confused());
     };
-    for (row, user) in shown.iter_mut().zip(&found) {
-        let failures = view.failures(&cx.realm.realm.id, &user.id).unwrap_or_default();
-        let is_out = failures.not_before.0 == i64::MAX || view.now() < failures.not_before;
+    for (row, status) in shown.iter_mut().zip(statuses) {
+        let failures = status.failures;
         let address =
             if failures.last_ip_address.is_empty() { "n/a" } else { failures.last_ip_address.as_str() };
         row["bruteForceStatus"] = json!({
             "numFailures": failures.failures,
-            "disabled": is_protected && is_out,
+            "disabled": is_protected && status.is_locked_out,
             "lastIPFailure": address,
             "lastFailure": failures.last_failure.0,
         });

@@ -1,11 +1,10 @@
 //! `users/{id}/groups`.
 
-use keyraft_core::UserRecord;
 use keyraft_model::{Group, GroupId};
 use serde_json::{Value, json};
 
 use crate::{
-    context::{Context, told},
+    context::Context,
     error::Error,
     groups::client_ids,
     query::DEFAULT_MAX,
@@ -45,22 +44,11 @@ fn groups<'a>(cx: &'a Context, ids: &[GroupId]) -> Vec<&'a Group> {
     found
 }
 
-/// Has the realm's events keep whose membership of which group changes.
-async fn tell(cx: &Context, record: &UserRecord, group: &Group) -> Result<(), Error> {
-    let names = client_ids(cx, &[group]).await?;
-    let shape = GroupShape { full: Some(&names), counted: false, access: None };
-    told("GroupRepresentation", || representation::group(&cx.realm, group, shape, vec![]));
-    crate::context::audit::detail("email", record.user.email.as_deref().unwrap_or_default());
-    crate::context::audit::detail("username", &record.user.username);
-    Ok(())
-}
-
 /// `PUT …/groups/{id}`.
 pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let group = cx.group_named("groupId", "Group not found")?;
-    tell(&cx, &record, group).await?;
-    cx.core.join_group(&cx.realm, &record.user.id, &group.id, &cx.actor).await?;
+    cx.core.join_group(&cx.actor, &cx.realm, &record, group).await?;
     Ok(Reply::Nothing)
 }
 
@@ -68,7 +56,6 @@ pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let group = cx.group_named("groupId", "Group not found")?;
-    tell(&cx, &record, group).await?;
-    cx.core.leave_group(&cx.realm, &record.user.id, &group.id, &cx.actor).await?;
+    cx.core.leave_group(&cx.actor, &cx.realm, &record, group).await?;
     Ok(Reply::Nothing)
 }

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_core::{ClientView, UserRecord};
+use keyraft_core::{ClientView, Error as CoreError, UserRecord};
 use keyraft_model::UserId;
-use keyraft_oidc::backchannel;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
@@ -13,9 +12,7 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 /// `GET …/sessions`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let (realm, user) = (&cx.realm.realm.id, &record.user.id);
-    let view = cx.core.sessions.view_of_user(realm, user, Kind::Online).await?;
-    let sessions = view.sessions_of_user(realm, user, Kind::Online);
+    let sessions = cx.core.list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[Kind::Online]).await?;
     shown(&cx, &record, &sessions).await
 }
 
@@ -23,9 +20,8 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let client = cx.client_named("clientUuid", "Client not found").await?;
-    let (realm, user) = (&cx.realm.realm.id, &record.user.id);
-    let view = cx.core.sessions.view_of_user(realm, user, Kind::Offline).await?;
-    let mut sessions = view.sessions_of_user(realm, user, Kind::Offline);
+    let mut sessions =
+        cx.core.list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[Kind::Offline]).await?;
     sessions.retain(|session| session.clients.contains_key(&client.client.id));
     shown(&cx, &record, &sessions).await
 }
@@ -49,7 +45,7 @@ pub(crate) async fn with_last_sign_in(cx: &Context, mut shown: Value) -> Result<
         };
         let ids: Vec<UserId> =
             users.iter().map(|user| user["id"].as_str().unwrap_or_default().into()).collect();
-        let times = cx.core.last_sign_ins(&cx.realm.realm.id, &ids).await?;
+        let times = cx.core.last_sign_ins(&cx.actor, &cx.realm, &ids).await?;
         for (user, id) in users.iter_mut().zip(&ids) {
             if let Some(at) = times.get(id) {
                 user["lastSignInTimestamp"] = at.0.into();
@@ -63,19 +59,15 @@ pub(crate) async fn with_last_sign_in(cx: &Context, mut shown: Value) -> Result<
 /// from now on.
 pub(crate) async fn logout(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let now = cx.core.sessions.view().await?.now();
-    cx.core.change_user(&cx.realm, &record.user.id, |user| user.not_before = now.secs()).await?;
-    backchannel::end_user(&cx.core, &cx.realm, &cx.origin.issuer(&cx.realm.realm), &record.user.id).await?;
+    cx.core.log_out_user(&cx.actor, &cx.realm, &record.user.id).await?;
     Ok(Reply::Nothing)
 }
 
 /// `GET …/consents`: what he allowed, and clients that hold offline tokens of his.
 pub(crate) async fn consents(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let realm = &cx.realm.realm.id;
-    let given = cx.core.list_consents(realm, &record.user.id).await?;
-    let view = cx.core.sessions.view_of_user(realm, &record.user.id, Kind::Offline).await?;
-    let offline = view.sessions_of_user(realm, &record.user.id, Kind::Offline);
+    let given = cx.core.list_consents(&cx.actor, &cx.realm, &record.user.id).await?;
+    let offline = cx.core.list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[Kind::Offline]).await?;
     let mut with_tokens: Vec<_> =
         offline.iter().flat_map(|session| session.clients.keys().cloned()).collect();
     with_tokens.sort();
@@ -122,14 +114,10 @@ pub(crate) async fn revoke_consent(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let client = cx.core.client(&cx.realm, cx.parameter("client")).await?;
     let client = client.ok_or_else(|| Error::not_found("Client not found"))?;
-    let (realm, user, id) = (&cx.realm.realm.id, &record.user.id, &client.client.id);
-    let view = cx.core.sessions.view_of_user(realm, user, Kind::Offline).await?;
-    let offline = view.sessions_of_user(realm, user, Kind::Offline);
-    let holds_token = offline.iter().any(|session| session.clients.contains_key(id));
-    if !cx.core.revoke_consent(realm, user, id).await? && !holds_token {
-        return Err(Error::not_found("Consent nor offline token not found"));
-    }
-    let issuer = cx.origin.issuer(&cx.realm.realm);
-    backchannel::end_client_at_user(&cx.core, (&cx.realm, &issuer), user, &client).await?;
+    let revoked = cx.core.revoke_consent(&cx.actor, &cx.realm, &record.user.id, &client.client).await;
+    revoked.map_err(|error| match error {
+        CoreError::NotFound(_) => Error::not_found("Consent nor offline token not found"),
+        other => other.into(),
+    })?;
     Ok(Reply::Nothing)
 }

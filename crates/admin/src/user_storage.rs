@@ -42,14 +42,14 @@ pub(crate) async fn sync(cx: Context) -> Result<Reply, Error> {
 /// `POST user-storage/{id}/remove-imported-users`: the provider's users are deleted.
 pub(crate) async fn remove_imported(cx: Context) -> Result<Reply, Error> {
     let provider = storage(&cx, "id")?;
-    cx.core.remove_linked_users(&cx.realm, &provider.id, &cx.actor).await?;
+    cx.core.remove_linked_users(&cx.actor, &cx.realm, &provider.id).await?;
     Ok(Reply::Nothing)
 }
 
 /// `POST user-storage/{id}/unlink-users`: the provider's users become local users.
 pub(crate) async fn unlink(cx: Context) -> Result<Reply, Error> {
     let provider = storage(&cx, "id")?;
-    cx.core.unlink_users(&cx.realm, &provider.id, &cx.actor).await?;
+    cx.core.unlink_users(&cx.actor, &cx.realm, &provider.id).await?;
     Ok(Reply::Nothing)
 }
 

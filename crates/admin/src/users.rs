@@ -2,10 +2,12 @@
 
 use keyraft_core::{
     actor::Permission,
-    brokers, links,
+    brokers,
+    input::Input,
+    links,
     user_profile::Editor,
     users::{
-        UserQuery,
+        UserInput, UserPatch, UserQuery,
         search::{self, LinkQuery},
     },
 };
@@ -13,10 +15,9 @@ use keyraft_model::User;
 use serde_json::{Value, json};
 
 use crate::{
-    context::{Context, told},
+    context::Context,
     credentials,
     error::Error,
-    json::Object,
     query::{DEFAULT_MAX, Page, Query},
     reply::Reply,
     representation,
@@ -44,7 +45,7 @@ pub(crate) async fn found(cx: &Context, page: Page) -> Result<Vec<User>, Error> 
 async fn matching(cx: &Context, query: &UserQuery, page: Page) -> Result<Vec<User>, Error> {
     Ok(match looked_up(cx).await? {
         Some(users) => page.of(users),
-        None => cx.core.list_users(&cx.realm, query, page.offset(), page.limit()).await?,
+        None => cx.core.list_users(&cx.actor, &cx.realm, query, page.offset(), page.limit()).await?,
     })
 }
 
@@ -56,7 +57,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     };
     let count = match looked_up(&cx).await? {
         Some(users) => i64::try_from(users.len()).unwrap_or(i64::MAX),
-        None => cx.core.count_users(&cx.realm, &query).await?,
+        None => cx.core.count_users(&cx.actor, &cx.realm, &query).await?,
     };
     Ok(Reply::Json(json!(count)))
 }
@@ -64,7 +65,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 /// A list of users; brief where the query asks for it, with `access` where Keycloak has it.
 pub(crate) async fn listed(cx: &Context, users: &[User], access: bool) -> Result<Reply, Error> {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
-    let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.realm.realm.id, users).await?) };
+    let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.actor, &cx.realm, users).await?) };
     let shown = users.iter().map(|user| {
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
         let mut user = representation::user(&cx.realm, user, totp);
@@ -97,7 +98,7 @@ async fn looked_up(cx: &Context) -> Result<Option<Vec<User>>, Error> {
             _ => exact.email = Some(term.to_owned()),
         }
         let page = Page { first: 0, max: Some(DEFAULT_MAX) };
-        users.extend(cx.core.list_users(&cx.realm, &exact, page.offset(), page.limit()).await?);
+        users.extend(cx.core.list_users(&cx.actor, &cx.realm, &exact, page.offset(), page.limit()).await?);
     }
     let filter = with_q(UserQuery { exact: cx.query.flag("exact"), ..any }, &cx.query);
     users.retain(|user| filter.as_ref().is_some_and(|filter| search::matches(filter, user)));
@@ -186,8 +187,7 @@ fn token<'a>(text: &'a str, ends: &[char]) -> (String, &'a str) {
 
 /// `POST users`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let given = cx.object("UserRepresentation")?;
-    let user = cx.core.create_user(&cx.realm, &given, &cx.actor, &cx.ip()).await?;
+    let user = cx.core.create_user(&cx.actor, &cx.realm, &cx.input()?).await?;
     Ok(cx.created(user.id.as_str()))
 }
 
@@ -195,12 +195,12 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let profile = cx.realm.profile();
-    let totp = cx.core.has_otp(&cx.realm.realm.id, &record.user.id).await?;
+    let totp = has_otp(&cx, &record.user).await?;
     let mut shown = representation::user(&cx.realm, &record.user, Some(totp));
     if !brokers::all(&cx.realm.realm).is_empty() {
-        let links = links::of_user(&cx.realm, &record.user).into_iter().cloned().map(Value::from);
+        let links = links::of_user(&cx.realm, &record.user);
         let not_before = shown.shift_remove("notBefore");
-        representation::put(&mut shown, "federatedIdentities", links.collect::<Value>());
+        representation::put(&mut shown, "federatedIdentities", json!(links));
         representation::put_some(&mut shown, "notBefore", not_before);
     }
     if cx.query.flag("userProfileMetadata") == Some(true) {
@@ -214,35 +214,29 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `PUT users/{user-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let given = cx.object("UserRepresentation");
-    let given = given.map_err(|error| error.of_nothing(|| Error::message("Could not update user!")))?;
-    check_credentials(&record.user, &given)?;
-    cx.core.update_user(&cx.realm, &record, &given, &cx.actor, &cx.ip()).await?;
+    let input = cx.input().map_err(|error| error.of_nothing(|| Error::message("Could not update user!")))?;
+    cx.core.update_user(&cx.actor, &cx.realm, &record, &input).await.map_err(credentials::refused)?;
     Ok(Reply::Nothing)
 }
 
 /// `PATCH users/{user-id}`.
 pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let patch = crate::patch::read(&cx, "UserRepresentation")?;
-    check_credentials(&record.user, &patch)?;
-    cx.core.patch_user(&cx.realm, &record, &patch, &cx.actor, &cx.ip()).await?;
+    let patch = UserPatch(crate::patch::read(&cx, UserInput::CLASS)?);
+    cx.core.patch_user(&cx.actor, &cx.realm, &record, &patch).await.map_err(credentials::refused)?;
     Ok(Reply::Nothing)
-}
-
-/// Refuses an update that gives credentials to a service account.
-fn check_credentials(user: &User, given: &Object) -> Result<(), Error> {
-    let has_any = given.get("credentials").and_then(Value::as_array).is_some_and(|new| !new.is_empty());
-    if has_any { credentials::may_be_held_by(user) } else { Ok(()) }
 }
 
 /// `DELETE users/{user-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let user = &record.user;
-    told("UserRepresentation", || json!({"id": user.id.as_str(), "username": user.username}));
-    cx.core.delete_user(&cx.realm, &record.user.id, &cx.actor).await?;
+    cx.core.delete_user(&cx.actor, &cx.realm, &record.user).await?;
     Ok(Reply::Nothing)
+}
+
+/// Whether a user has an OTP credential.
+pub(crate) async fn has_otp(cx: &Context, user: &User) -> Result<bool, Error> {
+    Ok(cx.core.with_otp(&cx.actor, &cx.realm, std::slice::from_ref(user)).await?.contains(&user.id))
 }
 
 #[cfg(test)]

@@ -18,6 +18,9 @@ use axum::response::Response;
 use axum::routing::{any, get};
 use http::{HeaderMap, Method, StatusCode, Uri, header};
 use keyraft_cluster::session::Kind;
+use keyraft_core::RealmView;
+use keyraft_core::actor::{Actor, RequestInfo};
+use keyraft_model::UserId;
 use keyraft_oidc::Oidc;
 use keyraft_web::{Query, RequestOrigin, accept, page};
 
@@ -83,4 +86,10 @@ async fn ask(
         );
     }
     rest::serve(&oidc, rest::Ask { realm, rest, method, uri, query, origin, headers, body }).await
+}
+
+/// The actor for a user who manages their own account.
+fn self_service(realm: &RealmView, user: &UserId, origin: &RequestOrigin) -> Actor {
+    let (ip, issuer) = (origin.client_ip.to_string(), Some(origin.issuer(&realm.realm)));
+    Actor::user(&realm.realm.id, user).with_request(RequestInfo { ip, issuer, ..RequestInfo::default() })
 }

@@ -177,6 +177,15 @@ impl Actor {
         if self.is_self(realm, user) { Ok(()) } else { self.require(realm, permission, Resource::User(user)) }
     }
 
+    /// Checks an operation that only users themselves may perform.
+    pub(crate) fn require_self(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
+        if self.is_self(realm, user) {
+            Ok(())
+        } else {
+            Err(Error::Denied("the account is not the caller's own"))
+        }
+    }
+
     /// The actor's admin roles in its realm.
     pub fn roles(&self) -> AdminRoles {
         self.roles

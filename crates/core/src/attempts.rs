@@ -207,7 +207,7 @@ pub async fn settle(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn clear(sessions: &Sessions, realm: &RealmId, user: Option<&UserId>) -> Result<(), Error> {
+pub(crate) async fn clear(sessions: &Sessions, realm: &RealmId, user: Option<&UserId>) -> Result<(), Error> {
     let command = Command::ClearFailures { realm: realm.clone(), user: user.cloned() };
     sessions.write(command).await.map(|_| ())
 }

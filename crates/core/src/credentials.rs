@@ -1,9 +1,16 @@
 //! A user's credentials as an administrator sees them: their order, names and end.
 
-use keyraft_model::{Credential, CredentialId, UserId};
+use keyraft_model::{Credential, CredentialId, Operation, UserId, credential_type};
 use keyraft_store::credentials;
 
-use crate::{Core, Error, RealmView};
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    overlay::invalid,
+};
+
+/// The `field` of the [`Error::Invalid`] that refuses an empty label, and Keycloak's error code for it.
+pub const MISSING_LABEL: &str = "missingCredentialLabel";
 
 impl Core {
     /// Gives a user another credential, beside those that he holds.
@@ -21,55 +28,74 @@ impl Core {
         Ok(())
     }
 
-    /// Deletes a credential of a user.
+    /// Lists a user's credentials, without their secrets and without the password history.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_credentials(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<Vec<Credential>, Error> {
+        actor.require_or_self(realm, Permission::ViewUsers, user)?;
+        let held = self.counted_credentials(&realm.realm.id, user).await?.into_iter();
+        let current = held.filter(|held| held.kind != credential_type::PASSWORD_HISTORY);
+        Ok(current.map(|held| Credential { secret_data: String::new(), ..held }).collect())
+    }
+
+    /// Deletes a credential. Users may delete only their own OTP credentials, and the caller of this function checks
+    /// their level of authentication.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
     pub async fn delete_credential(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         user: &UserId,
         id: &CredentialId,
     ) -> Result<(), Error> {
+        actor.require_or_self(realm, Permission::ManageUsers, user)?;
         let of = &realm.realm.id;
-        let was_there = self.write(async |tx| credentials::delete(&tx, of, user, id).await).await?;
+        let found = self.credentials(of, user).await?.into_iter().find(|held| held.id == *id);
+        if actor.is_self(realm, user) {
+            if found.as_ref().ok_or(Error::NotFound("credential"))?.kind != credential_type::OTP {
+                return Err(Error::Denied("users cannot delete a credential of this type"));
+            }
+        } else {
+            // Prevents privilege escalation: without its OTP, a more privileged account would have only a password.
+            let record = self.user(realm, user).await?.ok_or(Error::NotFound("user"))?;
+            actor.require_permissions_of_user(realm, &record)?;
+        }
+        let mut audit = actor.audit_user(realm, Operation::Action, user, &format!("/credentials/{id}"));
+        if let Some(found) = found {
+            audit = audit.detail("credential_type", &found.kind).detail("credential_id", id.as_str());
+            if let Some(label) = &found.user_label {
+                audit = audit.detail("credential_user_label", label);
+            }
+        }
+        let was_there =
+            self.write_audited(&audit, async |tx| credentials::delete(&tx, of, user, id).await).await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("credential")) }
     }
 
-    /// Deletes every credential of these kinds.
+    /// Sets a credential's label. As in Keycloak, only its owner may set an empty one.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn delete_credentials_of(
-        &self,
-        realm: &RealmView,
-        user: &UserId,
-        kinds: &[String],
-    ) -> Result<(), Error> {
-        let of = &realm.realm.id;
-        self.write(async |tx| {
-            for held in credentials::list(&tx, of, user).await? {
-                if kinds.contains(&held.value.kind) {
-                    credentials::delete(&tx, of, user, &held.value.id).await?;
-                }
-            }
-            Ok::<_, keyraft_store::Error>(())
-        })
-        .await?;
-        Ok(())
-    }
-
-    /// Names a credential.
-    ///
-    /// # Errors
-    /// [`Error::NotFound`].
+    /// [`Error::Denied`], [`Error::Invalid`], [`Error::NotFound`].
     pub async fn label_credential(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         user: &UserId,
         id: &CredentialId,
         label: &str,
     ) -> Result<(), Error> {
+        actor.require_or_self(realm, Permission::ManageUsers, user)?;
+        if label.is_empty() && !actor.is_self(realm, user) {
+            return Err(invalid(MISSING_LABEL, "Credential label must not be empty"));
+        }
         crate::overlay::fits("userLabel", label, 255)?;
         let of = &realm.realm.id;
         self.write(async |tx| {
@@ -83,17 +109,19 @@ impl Core {
         .await
     }
 
-    /// Moves a credential behind another, or to the front. Behind one that is not there it stays where it is.
+    /// Moves a credential after another, or to the front. It keeps its position if the other does not exist.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
+    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn move_credential(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         user: &UserId,
         id: &CredentialId,
         behind: Option<&CredentialId>,
     ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::User(user))?;
         let of = &realm.realm.id;
         if !self.credentials(of, user).await?.iter().any(|held| held.id == *id) {
             return Err(Error::NotFound("credential"));

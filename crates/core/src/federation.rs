@@ -8,7 +8,11 @@ use keyraft_model::{Component, ComponentId, Realm, User, UserId};
 use keyraft_store::users;
 use serde::Deserialize as _;
 
-use crate::{Core, Error, RealmView, actor::Actor};
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    audit::Audit,
+};
 
 /// `providerType` of user federation providers.
 pub const USER_STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
@@ -85,13 +89,14 @@ impl Core {
     /// Turns every user of a provider into a local user. After a failure, calling it again continues the work.
     ///
     /// # Errors
-    /// [`Error::Denied`] at a user with more permissions than the caller; [`Error::Unavailable`].
+    /// [`Error::Denied`], also at a user with more permissions than the caller; [`Error::Unavailable`].
     pub async fn unlink_users(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         provider: &ComponentId,
-        actor: &Actor,
     ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         let (of, unique_email) = (&realm.realm.id, !realm.realm.duplicate_emails_allowed);
         let mut after = String::new();
         while let Some(linked) = self.next_linked(realm, provider, &mut after).await? {
@@ -117,14 +122,15 @@ impl Core {
     /// As [`Core::unlink_users`].
     pub async fn remove_linked_users(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         provider: &ComponentId,
-        actor: &Actor,
     ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         let mut after = String::new();
         while let Some(linked) = self.next_linked(realm, provider, &mut after).await? {
             for id in &linked {
-                match self.delete_user(realm, id, actor).await {
+                match self.remove_user(actor, &Audit::default(), realm, id).await {
                     Ok(()) | Err(Error::NotFound(_)) => {}
                     Err(error) => return Err(error),
                 }

@@ -1,5 +1,8 @@
 //! Groups: a tree of them, what their members hold, and who joins a realm's new users to which.
 
+mod members;
+pub mod representation;
+
 use keyraft_model::{Group, GroupId, Operation, ResourceType, Rest};
 use keyraft_store::{Tx, dependents::Owner, groups, realms};
 use serde::{Deserialize, Serialize};

@@ -3,110 +3,121 @@
 //! A link is a way in: whoever signs in there is the user here. So linking asks for all the authority that the user
 //! has, as a new password does.
 
-use keyraft_model::{Rest, User, UserId};
+use keyraft_model::{FederatedIdentity, Operation, User, UserId};
 use keyraft_store::users;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
-use crate::{Core, Error, RealmView, UserRecord, actor::Actor, brokers};
-
-/// Where a user keeps them.
-pub(crate) const LINKS: &str = "federatedIdentities";
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    actor::{Actor, Permission, Resource},
+    brokers,
+    input::Input,
+};
 
 /// Users whose links are removed in one transaction.
 const BATCH: i64 = 200;
 
-/// The links of a user with providers that the realm has, by provider.
-pub fn of_user<'a>(realm: &RealmView, user: &'a User) -> Vec<&'a Rest> {
-    let mut links: Vec<&Rest> =
-        all(user).filter(|link| brokers::find(&realm.realm, alias(link)).is_some()).collect();
-    links.sort_by_key(|link| alias(link));
-    links
+/// The input for linking a user to an account at an identity provider.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct FederatedIdentityInput {
+    /// The identity provider's alias. [`Core::link_user`] only records it in the admin event.
+    pub identity_provider: Option<String>,
+    /// The account's id at the identity provider.
+    pub user_id: Option<String>,
+    /// The account's username at the identity provider.
+    pub user_name: Option<String>,
 }
 
-fn all(user: &User) -> impl Iterator<Item = &Rest> {
-    user.rest.get(LINKS).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_object)
+impl Input for FederatedIdentityInput {
+    const CLASS: &'static str = "FederatedIdentityRepresentation";
 }
 
-fn alias(link: &Rest) -> &str {
-    link.get("identityProvider").and_then(Value::as_str).unwrap_or_default()
-}
+impl FederatedIdentityInput {
+    /// The identity to store; `None` if the input names no identity provider.
+    pub(crate) fn to_identity(&self) -> Option<FederatedIdentity> {
+        let alias = self.identity_provider.as_deref().filter(|alias| !alias.is_empty())?;
+        Some(self.at(alias))
+    }
 
-fn remove(user: &mut User, provider: &str) {
-    let Some(links) = user.rest.get_mut(LINKS).and_then(Value::as_array_mut) else { return };
-    links.retain(|link| link["identityProvider"] != provider);
-    if links.is_empty() {
-        user.rest.shift_remove(LINKS);
+    fn at(&self, alias: &str) -> FederatedIdentity {
+        FederatedIdentity {
+            identity_provider: alias.to_owned(),
+            user_id: self.user_id.clone(),
+            user_name: self.user_name.clone(),
+            ..FederatedIdentity::default()
+        }
     }
 }
 
-/// Links that a new user's representation names, as he keeps them.
-pub(crate) fn given(given: &Rest) -> Option<Value> {
-    let links = crate::overlay::objects(given, LINKS).filter(|link| !alias(link).is_empty());
-    let kept: Vec<Value> = links.map(|given| link(alias(given), given).into()).collect();
-    (!kept.is_empty()).then(|| kept.into())
+/// A user's federated identities at the identity providers that the realm has, by alias.
+pub fn of_user(realm: &RealmView, user: &User) -> Vec<FederatedIdentity> {
+    let mut identities: Vec<_> = user.federated_identities().collect();
+    identities.retain(|identity| brokers::find(&realm.realm, &identity.identity_provider).is_some());
+    identities.sort_by(|a, b| a.identity_provider.cmp(&b.identity_provider));
+    identities
 }
 
-fn link(provider: &str, given: &Rest) -> Rest {
-    let mut link = Rest::new();
-    link.insert("identityProvider".into(), json!(provider));
-    for name in ["userId", "userName"] {
-        link.extend(given.get(name).filter(|value| value.is_string()).map(|v| (name.into(), v.clone())));
-    }
-    link
+fn is_linked(user: &User, alias: &str) -> bool {
+    user.federated_identities().any(|identity| identity.identity_provider == alias)
 }
 
 impl Core {
-    /// Links a user with an account at a provider, as Keycloak's `FederatedIdentityRepresentation` says.
+    /// Links a user to an account at an identity provider.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when he is linked there already; [`Error::Denied`] when he holds more authority than the
-    /// caller.
+    /// [`Error::Conflict`] if the user is linked to it already; [`Error::Denied`], also if the user has permissions that
+    /// the caller lacks.
     pub async fn link_user(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         record: &UserRecord,
         provider: &str,
-        given: &Rest,
-        actor: &Actor,
+        input: &FederatedIdentityInput,
     ) -> Result<(), Error> {
-        if !actor.has_all_permissions_of_user(realm, record) {
-            return Err(Error::Denied("the user has more authority than the caller"));
-        }
-        if all(&record.user).any(|link| alias(link) == provider) {
+        let id = &record.user.id;
+        actor.require(realm, Permission::ManageUsers, Resource::User(id))?;
+        actor.require_permissions_of_user(realm, record)?;
+        if is_linked(&record.user, provider) {
             return Err(Error::Conflict { what: "link", name: provider.to_owned() });
         }
-        let link = link(provider, given);
-        self.change_user(realm, &record.user.id, |user| {
-            remove(user, provider);
-            let links = user.rest.entry(LINKS).or_insert_with(|| json!([]));
-            if let Some(links) = links.as_array_mut() {
-                links.push(link.clone().into());
-            }
+        let identity = input.at(provider);
+        let audit =
+            actor.audit_user(realm, Operation::Create, id, &format!("/federated-identity/{provider}"));
+        self.change_user_audited(&audit.input(input), realm, id, |user| {
+            user.remove_federated_identity(provider);
+            user.add_federated_identity(&identity);
         })
         .await
     }
 
-    /// Ends a user's link with a provider.
+    /// Removes a user's link to an identity provider.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
+    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn unlink_user(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         record: &UserRecord,
         provider: &str,
     ) -> Result<(), Error> {
-        if !all(&record.user).any(|link| alias(link) == provider) {
+        let id = &record.user.id;
+        actor.require(realm, Permission::ManageUsers, Resource::User(id))?;
+        if !is_linked(&record.user, provider) {
             return Err(Error::NotFound("link"));
         }
-        self.change_user(realm, &record.user.id, |user| remove(user, provider)).await
+        let audit =
+            actor.audit_user(realm, Operation::Delete, id, &format!("/federated-identity/{provider}"));
+        self.change_user_audited(&audit, realm, id, |user| user.remove_federated_identity(provider)).await
     }
 
     /// Users who are linked with a provider (empty: any), as who is `subject` there (empty: anybody).
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn linked_users(
+    async fn linked_users(
         &self,
         realm: &RealmView,
         provider: &str,
@@ -124,7 +135,7 @@ impl Core {
                 return Ok(());
             }
             for user in linked {
-                self.change_user(realm, &user, |user| remove(user, provider)).await?;
+                self.change_user(realm, &user, |user| user.remove_federated_identity(provider)).await?;
             }
         }
     }

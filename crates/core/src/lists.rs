@@ -2,13 +2,16 @@
 
 use std::collections::HashSet;
 
-use keyraft_model::{Client, ClientUuid, Consent, GroupId, Realm, RealmId, RoleId, User, UserId};
+use keyraft_model::{Client, ClientUuid, Realm, RealmId, RoleId, User, UserId};
 pub use keyraft_store::realm_lists::RealmSummary;
-use keyraft_store::{
-    RealmParts, clients, consents, credentials, groups, realm_lists, realm_parts, realms, roles, users,
-};
+use keyraft_store::{RealmParts, clients, credentials, realm_lists, realm_parts, realms, roles, users};
 
-use crate::{Core, Error, RealmView, group_index::Groups, users::UserQuery};
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    group_index::Groups,
+    users::UserQuery,
+};
 
 fn values<T>(found: Vec<keyraft_store::Versioned<T>>) -> Vec<T> {
     found.into_iter().map(|found| found.value).collect()
@@ -69,44 +72,56 @@ impl Core {
         Ok(realms::names(&self.store).await?.into_iter().map(|(_, name)| name).collect())
     }
 
-    /// A page of the users that match, by user name.
+    /// Lists a page of the matching users, by username. It is empty for a caller who may only query users.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_users(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         query: &UserQuery,
         first: i64,
         max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
+        actor.require(realm, Permission::QueryUsers, Resource::Realm)?;
+        if !actor.has(Permission::ViewUsers) {
+            return Ok(Vec::new());
+        }
         let max = max.unwrap_or(i64::MAX);
         Ok(values(users::search::search(&self.store, &realm.realm.id, query, first, max).await?))
     }
 
-    /// How many users match.
+    /// Counts the matching users. The result is 0 for a caller who may only query users.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn count_users(&self, realm: &RealmView, query: &UserQuery) -> Result<i64, Error> {
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn count_users(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        query: &UserQuery,
+    ) -> Result<i64, Error> {
+        actor.require(realm, Permission::QueryUsers, Resource::Realm)?;
+        if !actor.has(Permission::ViewUsers) {
+            return Ok(0);
+        }
         Ok(users::search::count(&self.store, &realm.realm.id, query).await?)
     }
 
-    /// Whether a user has a one-time code credential (Keycloak's `totp`).
+    /// Returns the ids of those of `users` who have an OTP credential (Keycloak's `totp`).
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn has_otp(&self, realm: &RealmId, user: &UserId) -> Result<bool, Error> {
-        Ok(credentials::list(&self.store, realm, user).await?.iter().any(|held| held.value.kind == "otp"))
-    }
-
-    /// Those of these users who have a one-time code credential.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn with_otp(&self, realm: &RealmId, users: &[User]) -> Result<HashSet<UserId>, Error> {
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn with_otp(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        users: &[User],
+    ) -> Result<HashSet<UserId>, Error> {
+        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
         let ids: Vec<_> = users.iter().map(|user| &user.id).collect();
-        Ok(credentials::holders(&self.store, realm, "otp", &ids).await?)
+        Ok(credentials::holders(&self.store, &realm.realm.id, "otp", &ids).await?)
     }
 
     /// A page of clients by `client_id`; those that contain `search`, case ignored.
@@ -160,22 +175,6 @@ impl Core {
         Ok(names)
     }
 
-    /// A page of the direct members of a group.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn list_members(
-        &self,
-        realm: &RealmView,
-        group: &GroupId,
-        first: i64,
-        max: Option<i64>,
-    ) -> Result<Vec<User>, Error> {
-        Ok(values(
-            groups::members(&self.store, &realm.realm.id, group, first, max.unwrap_or(i64::MAX)).await?,
-        ))
-    }
-
     /// A page of the users who hold a role directly.
     ///
     /// # Errors
@@ -190,26 +189,5 @@ impl Core {
         Ok(values(
             roles::users_with(&self.store, &realm.realm.id, role, first, max.unwrap_or(i64::MAX)).await?,
         ))
-    }
-
-    /// What a user allowed clients.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn list_consents(&self, realm: &RealmId, user: &UserId) -> Result<Vec<Consent>, Error> {
-        Ok(consents::list(&self.store, realm, user).await?)
-    }
-
-    /// Takes back what a user allowed a client; says whether he had.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn revoke_consent(
-        &self,
-        realm: &RealmId,
-        user: &UserId,
-        client: &ClientUuid,
-    ) -> Result<bool, Error> {
-        Ok(self.write(async |tx| consents::delete(&tx, realm, user, client).await).await?)
     }
 }

@@ -1,36 +1,27 @@
-//! Queues back-channel logout notifications for sessions that an administrator's change ends.
+//! Ends sessions and queues back-channel logout notifications for their clients.
 //!
-//! A logout token names its issuer, which only the request knows. The admin API therefore runs each operation inside
-//! [`with_issuer`]. Outside of it, sessions end without notifications.
+//! A logout token names its issuer, which only the request knows. For an actor whose request has no issuer, sessions
+//! end without notifications.
+
+mod ending;
+mod operations;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use keyraft_cluster::{
     backing::Whose,
-    command::{EndUser, FenceScope, NewNotice, NoticeTo},
+    command::{EndUser, NewNotice, NoticeTo},
     session::{Kind, UserSession},
 };
 use keyraft_model::{Client, ClientUuid, RealmId, UserId};
 
-use crate::{Core, Error, RealmView, sessions::Sessions};
+pub use self::ending::{end, end_several};
+use crate::{Core, Error, RealmView, actor::Actor, sessions::Sessions};
 
 /// The most sessions of which one `logout-all` notifies clients. Notifications wait in every node's memory.
 const MAX_NOTIFIED_SESSIONS: usize = 100_000;
 
 const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
-
-tokio::task_local! {
-    static ISSUER: String;
-}
-
-/// Runs an operation whose logout notifications name `issuer`.
-pub async fn with_issuer<F: Future>(issuer: String, operation: F) -> F::Output {
-    ISSUER.scope(issuer, operation).await
-}
-
-fn issuer() -> Option<String> {
-    ISSUER.try_with(String::clone).ok()
-}
 
 /// The `backchannel.logout.url` of an enabled client.
 pub fn backchannel_url(client: &Client) -> Option<&str> {
@@ -49,25 +40,33 @@ fn notice(issuer: &str, session: &UserSession, clients: Vec<ClientUuid>) -> NewN
 }
 
 impl Sessions {
-    /// Ends the sessions of a deleted user. Clients that hold only an offline session are notified too.
+    /// Ends the sessions of a deleted user. With an `issuer`, clients are notified, also of offline sessions.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn end_of_user(&self, realm: &RealmId, user: &UserId) -> Result<(), Error> {
-        let Some(issuer) = issuer() else { return self.end_online(realm, user).await };
+    pub async fn end_of_user(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        issuer: Option<&str>,
+    ) -> Result<(), Error> {
+        let Some(issuer) = issuer else { return self.end_online(realm, user).await };
         let (mut seen, mut notices) = (BTreeSet::new(), Vec::new());
         for session in self.of_user(realm, user, &BOTH_KINDS).await? {
             // An offline session has the `sid` of the online one that it came from.
             let is_new = |client: &&ClientUuid| seen.insert((session.sid.clone(), (*client).clone()));
             let clients: Vec<_> = session.clients.keys().filter(is_new).cloned().collect();
             if !clients.is_empty() {
-                notices.push(notice(&issuer, &session, clients));
+                notices.push(notice(issuer, &session, clients));
             }
         }
         let (online, offline) = notices.into_iter().partition(|notice| notice.kind == Kind::Online);
         // Delivery skips clients without a back-channel logout URL.
-        let end =
-            EndUser { realm: realm.clone(), user: user.clone(), notify: NoticeTo { issuer, clients: None } };
+        let end = EndUser {
+            realm: realm.clone(),
+            user: user.clone(),
+            notify: NoticeTo { issuer: issuer.to_owned(), clients: None },
+        };
         self.end_user_with_notice(end, online).await?;
         self.notify(offline).await
     }
@@ -77,8 +76,13 @@ impl Core {
     /// Ends those online sessions of a disabled user in which a client expects a back-channel logout.
     ///
     /// As in Keycloak, the others stay and work again if the user is enabled.
-    pub(crate) async fn log_out_disabled_user(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
-        let Some(issuer) = issuer() else { return Ok(()) };
+    pub(crate) async fn log_out_disabled_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        let Some(issuer) = actor.request().issuer.clone() else { return Ok(()) };
         let (mut ending, mut listeners) = (BTreeSet::new(), BTreeSet::new());
         for session in self.sessions.of_user(&realm.realm.id, user, &[Kind::Online]).await? {
             for id in session.clients.keys() {
@@ -96,19 +100,13 @@ impl Core {
         self.sessions.end_several(&Vec::from_iter(ending), notify).await.map(drop)
     }
 
-    /// Ends every session of a realm, offline ones too, and notifies those of `clients` that expect it.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn log_out_realm(&self, realm: &RealmId, clients: &[Client]) -> Result<(), Error> {
-        let notices = self.notices_of_realm(realm, clients).await;
-        // The sessions end even if they could not be listed.
-        self.sessions.end_before(FenceScope::Realm(realm.clone()), &BOTH_KINDS).await?;
-        self.sessions.notify(notices?).await
-    }
-
-    async fn notices_of_realm(&self, realm: &RealmId, clients: &[Client]) -> Result<Vec<NewNotice>, Error> {
-        let Some(issuer) = issuer() else { return Ok(Vec::new()) };
+    async fn notices_of_realm(
+        &self,
+        actor: &Actor,
+        realm: &RealmId,
+        clients: &[Client],
+    ) -> Result<Vec<NewNotice>, Error> {
+        let Some(issuer) = actor.request().issuer.clone() else { return Ok(Vec::new()) };
         let (mut by_sid, mut is_cut) = (BTreeMap::new(), false);
         for kind in BOTH_KINDS {
             for client in clients.iter().filter(|client| backchannel_url(client).is_some()) {

@@ -3,25 +3,30 @@
 mod check;
 mod deletion;
 mod invitations;
+mod representation;
 
 use keyraft_model::{
-    ClientScope, Group, GroupId, Membership, Organization, OrganizationId, Rest, User, UserId,
+    ClientScope, Group, GroupId, Membership, Operation, Organization, OrganizationId, ResourceType, Rest,
+    User, UserId,
 };
 use keyraft_store::{
     Tx, Versioned,
     organizations::{self, MemberQuery},
     users,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
-pub use invitations::Asking;
+pub use invitations::InvitationInput;
 pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
+pub use representation::{DomainInput, OrganizationInput, representation};
 
 use crate::{
     Core, Error, RealmView,
-    actor::Actor,
+    actor::{Actor, Permission, Resource},
+    audit::{Audit, IdPosition},
     brokers,
-    overlay::{flag, invalid, multi_attributes, text},
+    input::Input,
+    overlay::{flag, invalid, text},
     roles::taken,
 };
 
@@ -29,55 +34,72 @@ use crate::{
 const WHAT: &str = "organization";
 
 impl Core {
-    /// Creates an organization from Keycloak's `OrganizationRepresentation`; its name is its alias where none is given.
+    /// Creates an organization.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when the name or alias is taken; [`Error::Invalid`] with Keycloak's sentence.
-    pub async fn create_organization(&self, view: &RealmView, given: &Rest) -> Result<Organization, Error> {
-        let organization = check::created(view, given)?;
+    /// [`Error::Denied`]; [`Error::Conflict`] if the name or alias is taken; [`Error::Invalid`], also if the realm has
+    /// organizations disabled.
+    pub async fn create_organization(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &OrganizationInput,
+    ) -> Result<Organization, Error> {
+        actor.require(view, Permission::ManageOrganizations, Resource::Realm)?;
+        if !are_on(view) {
+            return Err(invalid("organizationsEnabled", "Organizations not enabled for this realm."));
+        }
+        let organization = check::created(view, input)?;
         if view.organizations.find_by_name(&organization.name).is_some() {
             return Err(Error::Conflict { what: WHAT, name: organization.name });
         }
         if view.organizations.find_by_alias(&organization.alias).is_some() {
             return Err(Error::Conflict { what: "organization alias", name: organization.alias });
         }
-        // TODO-AUDIT audit::made(organization.id.as_str());
+        let audit = actor
+            .audit(view, Operation::Create, ResourceType::Organization, "organizations")
+            .created(&organization.id)
+            .input_with_id(input, &organization.id, IdPosition::First);
         let (realm, stored) = (&view.realm.id, &organization);
-        let inserted = self.write(async |tx| organizations::insert(&tx, realm, stored).await).await;
+        let inserted =
+            self.write_audited(&audit, async |tx| organizations::insert(&tx, realm, stored).await).await;
         inserted.map_err(|error| taken(error, WHAT, &organization.name))?;
         Ok(organization)
     }
 
-    /// Replaces an organization; attributes that do not come are kept, everything else that does not is none.
+    /// Replaces an organization. Absent attributes are kept; every other absent field is reset.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when the name is taken; [`Error::Invalid`] with Keycloak's sentence; [`Error::NotFound`];
-    /// [`Error::Denied`] when it would enable or disable a managed member who has more authority than the caller.
+    /// [`Error::Conflict`] if the name is taken; [`Error::Invalid`]; [`Error::NotFound`]; [`Error::Denied`], also if it
+    /// would enable or disable a managed member who has permissions that the caller lacks.
     pub async fn update_organization(
         &self,
+        actor: &Actor,
         view: &RealmView,
         organization: &Organization,
-        given: &Rest,
-        actor: &Actor,
+        input: &OrganizationInput,
     ) -> Result<(), Error> {
-        let name = text(given, "name").unwrap_or_default();
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(&organization.id))?;
+        let name = input.name.as_deref().unwrap_or_default();
         let is_free = view.organizations.find_by_name(name).is_none_or(|other| other.id == organization.id);
         if name.trim().is_empty() || !is_free {
             return Err(Error::Conflict { what: WHAT, name: name.to_owned() });
         }
-        if text(given, "alias").is_some_and(|alias| alias != organization.alias) {
+        if input.alias.as_deref().is_some_and(|alias| alias != organization.alias) {
             return Err(invalid("alias", "Cannot change the alias"));
         }
-        let renewed = check::filled(view, given, organization)?;
+        let renewed = check::filled(view, input, organization)?;
         if renewed.enabled != organization.enabled {
             self.require_managed_members(view, &organization.id, actor).await?;
         }
         let (realm, id, renewed) = (&view.realm.id, &organization.id, &renewed);
+        let path = format!("organizations/{id}");
+        let audit = actor.audit(view, Operation::Update, ResourceType::Organization, path).input(input);
         let written = self
-            .write(async |tx| {
+            .write_audited(&audit, async |tx| {
                 let found = organizations::find(&tx, realm, id).await?.ok_or(Error::NotFound(WHAT))?;
                 let mut renewed = renewed.clone();
-                if given.get("attributes").is_none_or(Value::is_null) {
+                if input.attributes.is_none() {
                     renewed.attributes = found.value.attributes;
                 }
                 renewed.rest = found.value.rest;
@@ -112,38 +134,45 @@ impl Core {
         Ok(())
     }
 
-    /// Makes a user a member.
+    /// Adds a user to an organization as an unmanaged member.
     ///
     /// # Errors
-    /// [`Error::NotFound`] (`user`, `organization`); [`Error::Conflict`] when he is one.
+    /// [`Error::Denied`]; [`Error::NotFound`] (`user`, `organization`); [`Error::Conflict`] if the user is a member.
     pub async fn join_organization(
         &self,
+        actor: &Actor,
         view: &RealmView,
-        id: &OrganizationId,
+        organization: &Organization,
         user: &UserId,
     ) -> Result<(), Error> {
-        let realm = &view.realm.id;
-        self.write(async |tx| {
+        let (realm, id) = (&view.realm.id, &organization.id);
+        actor.require(view, Permission::ManageMembers, Resource::Organization(id))?;
+        let audit = audit_membership(actor, view, Operation::Create, organization, "members");
+        self.write_audited(&audit, async |tx| {
             let found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound("user"))?;
             join(&tx, view, id, found).await
         })
         .await
     }
 
-    /// Takes a member out; one who is a user for its sake alone is deleted.
+    /// Removes a member from an organization. A managed member is deleted.
     ///
     /// # Errors
-    /// [`Error::NotFound`]; [`Error::Denied`] when a managed member has more authority than the caller.
+    /// [`Error::NotFound`]; [`Error::Denied`], also if a managed member has permissions that the caller lacks.
     pub async fn leave_organization(
         &self,
-        view: &RealmView,
-        id: &OrganizationId,
-        user: &UserId,
         actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        user: &UserId,
     ) -> Result<(), Error> {
+        let id = &organization.id;
+        actor.require(view, Permission::ManageMembers, Resource::Organization(id))?;
+        let audit =
+            audit_membership(actor, view, Operation::Delete, organization, &format!("members/{user}"));
         let (realm, unique_email) = (&view.realm.id, !view.realm.duplicate_emails_allowed);
         let is_gone = self
-            .write(async |tx| {
+            .write_audited(&audit, async |tx| {
                 let mut found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound("user"))?;
                 let membership = found.value.membership(id).ok_or(Error::NotFound("member"))?;
                 if membership.managed {
@@ -164,49 +193,102 @@ impl Core {
             })
             .await?;
         if is_gone {
-            self.sessions.end_of_user(realm, user).await?;
+            self.sessions.end_of_user(realm, user, actor.request().issuer.as_deref()).await?;
         }
         Ok(())
     }
 
-    /// A page of the members of an organization, by user name.
+    /// Lists a page of an organization's members, by username. It is empty for a caller who may only query users.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_organization_members(
         &self,
+        actor: &Actor,
         view: &RealmView,
         id: &OrganizationId,
         query: &MemberQuery,
         (first, max): (i64, Option<i64>),
     ) -> Result<Vec<User>, Error> {
+        actor.require(view, Permission::QueryMembers, Resource::Organization(id))?;
+        if !actor.has(Permission::ViewMembers) {
+            return Ok(Vec::new());
+        }
         let page = (first, max.unwrap_or(i64::MAX));
         Ok(organizations::members(&self.store, &view.realm.id, id, query, page).await?)
     }
 
-    /// How many members an organization has.
+    /// Counts an organization's members. The result is 0 for a caller who may only query users.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn count_organization_members(
         &self,
+        actor: &Actor,
         view: &RealmView,
         id: &OrganizationId,
     ) -> Result<i64, Error> {
+        actor.require(view, Permission::QueryMembers, Resource::Organization(id))?;
+        if !actor.has(Permission::ViewMembers) {
+            return Ok(0);
+        }
         Ok(organizations::count_members(&self.store, &view.realm.id, id).await?)
     }
 
-    /// Has an identity provider be an organization's, or the realm's alone.
+    /// Links an identity provider, given by its alias or `internalId`, to an organization.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn set_broker_organization(
+    /// [`Error::Denied`]; [`Error::Conflict`] if it is linked to this organization already; [`Error::Invalid`] if it does
+    /// not exist or is linked to another organization.
+    pub async fn link_organization_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        alias_or_id: &str,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageOrganizationIdentityProviders, Resource::Organization(id))?;
+        let provider = brokers::find_by_alias_or_id(&view.realm, alias_or_id);
+        let provider =
+            provider.ok_or_else(|| invalid("alias", "Identity provider not found with the given alias"))?;
+        let alias = brokers::alias(provider);
+        match of_broker(provider) {
+            None => self.set_broker_organization(view, alias, Some(id)).await,
+            Some(linked) if linked == id.as_str() => {
+                Err(Error::Conflict { what: "organization identity provider", name: alias.to_owned() })
+            }
+            Some(_) => {
+                Err(invalid("alias", "Identity provider already associated with a different organization"))
+            }
+        }
+    }
+
+    /// Unlinks an identity provider, given by its alias or `internalId`, from an organization.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`] unless it is linked to this organization.
+    pub async fn unlink_organization_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        alias_or_id: &str,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageOrganizationIdentityProviders, Resource::Organization(id))?;
+        let provider = brokers::find_by_alias_or_id(&view.realm, alias_or_id);
+        let provider = provider.filter(|provider| of_broker(provider) == Some(id.as_str()));
+        let provider = provider.ok_or(Error::NotFound("identity provider"))?;
+        self.set_broker_organization(view, brokers::alias(provider), None).await
+    }
+
+    /// Sets or removes an identity provider's organization. It causes no admin event.
+    async fn set_broker_organization(
         &self,
         view: &RealmView,
         alias: &str,
         organization: Option<&OrganizationId>,
     ) -> Result<(), Error> {
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
+        self.change_realm(&Audit::default(), view, |realm| {
             let found = brokers::find_mut(realm, alias)?.ok_or(Error::NotFound("identity provider"))?;
             match organization {
                 Some(id) => drop(found.insert(OF_BROKER.into(), json!(id))),
@@ -216,6 +298,20 @@ impl Core {
         })
         .await
     }
+}
+
+/// Describes a membership change. The event records the organization.
+fn audit_membership(
+    actor: &Actor,
+    view: &RealmView,
+    operation: Operation,
+    organization: &Organization,
+    subpath: &str,
+) -> Audit {
+    let path = format!("organizations/{}/{subpath}", organization.id);
+    actor
+        .audit(view, operation, ResourceType::OrganizationMembership, path)
+        .representation(OrganizationInput::CLASS, || representation(organization, true))
 }
 
 /// Makes a user a member who is none, and who stays a user when the organization goes.
@@ -272,9 +368,4 @@ pub fn are_asked_by(scope: &ClientScope) -> bool {
 /// Whether a realm has them switched on.
 pub fn are_on(view: &RealmView) -> bool {
     flag(&view.realm.rest, "organizationsEnabled").unwrap_or(false)
-}
-
-/// Attributes as they are given.
-fn attributes(given: &Rest) -> keyraft_model::MultiAttributes {
-    multi_attributes(given, "attributes").unwrap_or_default()
 }

@@ -9,9 +9,12 @@ use keyraft_model::{Credential, RealmId, UnixMs, User, UserId};
 use keyraft_store::{Tx, credentials, users};
 
 use crate::{
-    Core, Error, RealmView, UserRecord, federation,
+    Core, Error, RealmView, UserRecord,
+    audit::Audit,
+    federation,
     policies::password::{PasswordPolicy, Subject, Violation},
     proof::MAX_PASSWORD,
+    users::NewPassword,
 };
 
 /// Kind of the password that counts.
@@ -135,11 +138,24 @@ impl Core {
         temporary: bool,
         ip: &str,
     ) -> Result<(), Error> {
+        self.set_password_audited(&Audit::default(), realm, user, NewPassword { password, temporary }, ip)
+            .await
+    }
+
+    /// Like [`Self::set_password`], with an admin event.
+    pub(crate) async fn set_password_audited(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        user: &UserId,
+        NewPassword { password, temporary }: NewPassword,
+        ip: &str,
+    ) -> Result<(), Error> {
         let now = self.sessions.view().await?.now();
         let credential = self.new_password(realm, password, now, ip).await?;
         let policy = PasswordPolicy::of(realm.realm.password_policy.as_deref());
         let (id, unique_email) = (&realm.realm.id, !realm.realm.duplicate_emails_allowed);
-        self.write(async |tx| {
+        self.write_audited(audit, async |tx| {
             let Some(mut found) = users::find(&tx, id, user).await? else { return Ok(()) };
             replace(&tx, (id, user), &credential, &policy, now).await?;
             found.value.required_actions.retain(|action| action != UPDATE_PASSWORD);

@@ -358,8 +358,19 @@ impl Core {
         user: &UserId,
         change: impl Fn(&mut User) + Send + Sync,
     ) -> Result<(), Error> {
+        self.change_user_audited(&crate::audit::Audit::default(), realm, user, change).await
+    }
+
+    /// Like [`Self::change_user`], with an admin event.
+    pub(crate) async fn change_user_audited(
+        &self,
+        audit: &crate::audit::Audit,
+        realm: &RealmView,
+        user: &UserId,
+        change: impl Fn(&mut User) + Send + Sync,
+    ) -> Result<(), Error> {
         let (id, unique_email) = (&realm.realm.id, !realm.realm.duplicate_emails_allowed);
-        self.write(async |tx| {
+        self.write_audited(audit, async |tx| {
             if let Some(mut found) = users::find(&tx, id, user).await? {
                 change(&mut found.value);
                 users::update(&tx, id, &found.value, found.ver, unique_email).await?;

@@ -139,7 +139,14 @@ impl Core {
             }
             FirstPassword::None => Vec::new(),
         };
-        self.insert_user(realm, &user, &realm.realm.default_groups, &held, invitation).await?;
+        self.insert_user(
+            &crate::audit::Audit::default(),
+            realm,
+            &user,
+            (&realm.realm.default_groups, &held),
+            invitation,
+        )
+        .await?;
         Ok(user)
     }
 }

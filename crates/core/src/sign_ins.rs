@@ -9,22 +9,27 @@ use keyraft_cluster::{
     row::{Row, RowKey},
     session::UserSession,
 };
-use keyraft_model::{RealmId, UnixMs, UserId};
+use keyraft_model::{UnixMs, UserId};
 use keyraft_store::sessions::{self, SignIn};
 
-use crate::{Core, Error};
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+};
 
 impl Core {
     /// The last sign-in of those of `users` who have signed in.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn last_sign_ins(
         &self,
-        realm: &RealmId,
+        actor: &Actor,
+        realm: &RealmView,
         users: &[UserId],
     ) -> Result<HashMap<UserId, UnixMs>, Error> {
-        Ok(sessions::last_sign_ins(&self.store, realm, users).await?)
+        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
+        Ok(sessions::last_sign_ins(&self.store, &realm.realm.id, users).await?)
     }
 }
 

@@ -8,6 +8,7 @@
 mod changes;
 mod config;
 mod email;
+pub mod input;
 mod metadata;
 mod read;
 mod reserved;

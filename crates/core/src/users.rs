@@ -5,29 +5,38 @@
 //! username must have all permissions of its owner. The same holds for enabling, disabling and deleting an account,
 //! which would let an administrator lock out a more privileged one.
 
+mod input;
 mod names;
 mod own_profile;
 mod patch;
 
 use keyraft_crypto::Secret;
 use keyraft_model::{
-    ClientUuid, Credential, GroupId, Invitation, MultiAttributes, Rest, UnixMs, User, UserId, text as fold,
+    ClientUuid, Credential, GroupId, Invitation, MultiAttributes, Operation, ResourceType, UnixMs, User,
+    UserId, text as fold, user_attribute,
 };
 use keyraft_store::{RolesOf, Source, credentials, invitations, role_lists, users};
 pub use keyraft_store::{UserQuery, users::search};
-use serde_json::Value;
+use serde_json::json;
 
+pub use self::input::{CredentialInput, UserInput, UserPatch};
 use crate::{
     Core, Error, RealmView, UserRecord,
-    actor::Actor,
-    attempts, eligibility, federation,
+    actor::{Actor, Permission, Resource},
+    attempts,
+    audit::Audit,
+    eligibility, federation,
     groups::may_join,
-    links,
-    overlay::{flag, invalid, objects, text, texts},
+    input::{Input, MultiAttributesInput},
+    links::FederatedIdentityInput,
+    overlay::invalid,
     passwords::{self, PASSWORD, UPDATE_PASSWORD, check_new},
     policies::password::PasswordPolicy,
-    user_profile::{self, Change, Editor, ROOT},
+    user_profile::{self, Change, Editor},
 };
+
+/// The `field` of the [`Error::Invalid`] that refuses a credential for a service account.
+pub const SERVICE_ACCOUNT_FIELD: &str = "serviceAccountClientId";
 
 /// Prefix of the user name of a client's service account.
 pub const SERVICE_ACCOUNT: &str = "service-account-";
@@ -48,58 +57,60 @@ struct NewCredential {
 }
 
 impl Core {
-    /// Creates a user from Keycloak's `UserRepresentation`, with its credentials and groups.
+    /// Creates a user with their credentials, groups and federated identities.
     ///
     /// # Errors
-    /// [`Error::Conflict`] (`email`, `username`), [`Error::Profile`], [`Error::Password`], [`Error::Invalid`] for a
-    /// group that is not there, [`Error::Denied`] for one that the caller may not give.
+    /// [`Error::Conflict`] (`email`, `username`), [`Error::Profile`], [`Error::Password`]; [`Error::Invalid`] for an
+    /// unknown group; [`Error::Denied`], also if a group grants permissions that the caller lacks.
     pub async fn create_user(
         &self,
-        realm: &RealmView,
-        given: &Rest,
         actor: &Actor,
-        ip: &str,
+        realm: &RealmView,
+        input: &UserInput,
     ) -> Result<User, Error> {
-        let attributes = given_attributes(given, None);
+        actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+        let attributes = given_attributes(input, None);
         self.is_free(realm, &attributes, None).await?;
         let values = check(realm, &attributes, None)?;
         let now = self.sessions.view().await?.now();
         let mut user = User {
             id: UserId::random(),
-            email_verified: flag(given, "emailVerified").unwrap_or(false),
-            enabled: flag(given, "enabled").unwrap_or(false),
-            created_timestamp: given.get("createdTimestamp").and_then(Value::as_i64).unwrap_or(now.0),
-            required_actions: known_actions(realm, texts(given, "requiredActions").unwrap_or_default()),
+            email_verified: input.email_verified.unwrap_or(false),
+            enabled: input.enabled.unwrap_or(false),
+            created_timestamp: input.created_timestamp.unwrap_or(now.0),
+            required_actions: known_actions(realm, input.required_actions.as_deref().unwrap_or_default()),
             ..User::default()
         };
         user_profile::set_values(&mut user, values);
-        // TODO-AUDIT audit::made(user.id.as_str());
-        user.rest.extend(links::given(given).map(|kept| (links::LINKS.to_owned(), kept)));
-        let groups = joined(realm, given, actor)?;
-        let new = self.new_credentials(realm, &user, given, now, ip).await?;
+        let identities = input.federated_identities.as_deref().unwrap_or_default();
+        for identity in identities.iter().filter_map(FederatedIdentityInput::to_identity) {
+            user.add_federated_identity(&identity);
+        }
+        let groups = joined(realm, input, actor)?;
+        let new = self.new_credentials(realm, &user, input, now, &actor.request().ip).await?;
         add_temporary(&mut user, &new);
         let credentials: Vec<_> = new.into_iter().map(|new| new.credential).collect();
-        self.insert_user(realm, &user, &groups, &credentials, None).await?;
+        let audit = actor.audit_user(realm, Operation::Create, &user.id, "").input(input);
+        self.insert_user(&audit, realm, &user, (&groups, &credentials), None).await?;
         Ok(user)
     }
 
-    /// Writes a new user with his groups and credentials, and the role that everybody holds. Where he comes by an
-    /// invitation he uses it up.
+    /// Stores a new user with their groups, their credentials and the default role, and deletes their invitation.
     ///
     /// # Errors
-    /// [`Error::Conflict`] (`email`, `username`); [`Error::NotFound`] when the invitation is there no more.
+    /// [`Error::Conflict`] (`email`, `username`); [`Error::NotFound`] if the invitation no longer exists.
     pub(crate) async fn insert_user(
         &self,
+        audit: &Audit,
         realm: &RealmView,
         user: &User,
-        groups: &[GroupId],
-        held: &[Credential],
+        (groups, held): (&[GroupId], &[Credential]),
         invitation: Option<&Invitation>,
     ) -> Result<(), Error> {
         let (of, unique_email) = (&realm.realm.id, !realm.realm.duplicate_emails_allowed);
         let default_role = std::slice::from_ref(&realm.realm.default_role);
         let written = self
-            .write(async |tx| {
+            .write_audited(audit, async |tx| {
                 if let Some(asked) = invitation
                     && !invitations::delete(&tx, of, &asked.organization, &asked.id).await?
                 {
@@ -120,51 +131,56 @@ impl Core {
         if is_written { Ok(()) } else { Err(Error::NotFound("invitation")) }
     }
 
-    /// Lays a representation over a user. With a member `attributes` the whole profile is replaced, without it
-    /// what does not come is kept, as in Keycloak.
+    /// Updates a user. As in Keycloak, an input with `attributes` replaces the whole profile; otherwise absent fields
+    /// keep their values.
     ///
     /// # Errors
-    /// As [`Core::create_user`]; [`Error::Denied`] when the user holds more authority than the caller and would
-    /// be taken over, enabled or disabled; [`Error::Invalid`] for an `enabled` that may only repeat what was shown.
+    /// As [`Core::create_user`]; [`Error::Denied`] if the user has permissions that the caller lacks and would be taken
+    /// over, enabled or disabled; [`Error::Invalid`] for an ambiguous `enabled`, or credentials for a service account.
     pub async fn update_user(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         record: &UserRecord,
-        given: &Rest,
-        actor: &Actor,
-        ip: &str,
+        input: &UserInput,
     ) -> Result<(), Error> {
-        self.update_user_with(realm, record, &|_| Ok(given.clone()), actor, ip).await
+        actor.require(realm, Permission::ManageUsers, Resource::User(&record.user.id))?;
+        if !input.credentials().is_empty() {
+            may_have_credentials(&record.user)?;
+        }
+        let audit = actor.audit_user(realm, Operation::Update, &record.user.id, "").input(input);
+        self.update_user_with(actor, &audit, realm, record, &|_| Ok(input.clone())).await
     }
 
-    /// Updates a user with a representation whose `attributes` may depend on the stored user.
+    /// Updates a user with an input whose `attributes` may depend on the stored user.
     async fn update_user_with(
         &self,
+        actor: &Actor,
+        audit: &Audit,
         realm: &RealmView,
         record: &UserRecord,
-        representation: &(dyn Fn(&User) -> Result<Rest, Error> + Sync),
-        actor: &Actor,
-        ip: &str,
+        representation: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
     ) -> Result<(), Error> {
-        let given = &representation(&record.user)?;
-        if given.contains_key("credentials") {
+        let (given, ip) = (&representation(&record.user)?, &actor.request().ip);
+        if given.credentials.is_some() {
             // A hash is costly: what would be refused anyway is refused before it.
             judged(&self.store, realm, record, given, actor).await?;
             // After the permission check: the answer tells whether a password is the user's current one.
-            for password in objects(given, "credentials").filter_map(|new| text(new, "value")) {
+            for new in given.credentials() {
+                let Some(password) = new.value.as_deref() else { continue };
                 let checked = self.meets_policy(realm, &record.user, &Secret::new(password), ip).await?;
                 checked.map_err(Error::Password)?;
             }
         }
         let now = self.sessions.view().await?.now();
         let new = self.new_credentials(realm, &record.user, given, now, ip).await?;
-        let actions = texts(given, "requiredActions").map(|actions| known_actions(realm, actions));
+        let actions = given.required_actions.as_deref().map(|actions| known_actions(realm, actions));
         let (of, id, unique_email) =
             (&realm.realm.id, &record.user.id, !realm.realm.duplicate_emails_allowed);
         let policy = PasswordPolicy::of(realm.realm.password_policy.as_deref());
         let (new, actions, policy) = (&new, &actions, &policy);
         let written = self
-            .write(async |tx| {
+            .write_audited(audit, async |tx| {
                 // Laid over the user as he stands now: what came meanwhile and is not named here stays.
                 let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound("user"))?;
                 let given = &representation(&found.value.user)?;
@@ -189,84 +205,68 @@ impl Core {
             return Err(Error::Conflict { what: "user", name: record.user.username.clone() });
         }
         written?;
-        if flag(given, "enabled") == Some(true) && attempts::policy(&realm.realm).is_some() {
+        if given.enabled == Some(true) && attempts::policy(&realm.realm).is_some() {
             attempts::clear(&self.sessions, &realm.realm.id, Some(id)).await?;
         }
-        if flag(given, "enabled") == Some(false) {
-            self.log_out_disabled_user(realm, id).await?;
+        if given.enabled == Some(false) {
+            self.log_out_disabled_user(actor, realm, id).await?;
         }
         Ok(())
     }
 
-    /// Deletes a user with all that is his, sessions included.
+    /// Deletes a user with all their data, and ends their sessions.
     ///
     /// # Errors
-    /// [`Error::NotFound`]; [`Error::Denied`] when the user holds more authority than the caller.
-    pub async fn delete_user(&self, realm: &RealmView, id: &UserId, actor: &Actor) -> Result<(), Error> {
+    /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
+    pub async fn delete_user(&self, actor: &Actor, realm: &RealmView, user: &User) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::User(&user.id))?;
+        let audit = actor
+            .audit_user(realm, Operation::Delete, &user.id, "")
+            .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}));
+        self.remove_user(actor, &audit, realm, &user.id).await
+    }
+
+    /// Deletes a user as part of an operation that has checked its own permission.
+    pub(crate) async fn remove_user(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        realm: &RealmView,
+        id: &UserId,
+    ) -> Result<(), Error> {
         let of = &realm.realm.id;
-        self.write(async |tx| {
+        self.write_audited(audit, async |tx| {
             let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound("user"))?;
             actor.require_permissions_of_user(realm, &found.value)?;
             users::delete(&tx, of, id).await?;
             Ok::<_, Error>(())
         })
         .await?;
-        self.sessions.end_of_user(of, id).await?;
-        Ok(())
+        self.sessions.end_of_user(of, id, actor.request().issuer.as_deref()).await
     }
 
-    /// Has a user join a group.
+    /// Sets a user's password. A temporary one must be changed at the next login.
     ///
     /// # Errors
-    /// [`Error::Denied`] when the group gives authority that the caller does not have.
-    pub async fn join_group(
-        &self,
-        realm: &RealmView,
-        id: &UserId,
-        group: &GroupId,
-        actor: &Actor,
-    ) -> Result<(), Error> {
-        if !may_join(realm, group, actor) {
-            return Err(Error::Denied("the group carries more authority than its giver has"));
-        }
-        let of = &realm.realm.id;
-        self.write(async |tx| users::join_group(&tx, of, id, group).await).await?;
-        Ok(())
-    }
-
-    /// Has a user leave a group; says whether he was in it.
-    ///
-    /// # Errors
-    /// [`Error::Denied`] when the group gives authority that the caller does not have.
-    pub async fn leave_group(
-        &self,
-        realm: &RealmView,
-        id: &UserId,
-        group: &GroupId,
-        actor: &Actor,
-    ) -> Result<bool, Error> {
-        if !may_join(realm, group, actor) {
-            return Err(Error::Denied("the group carries more authority than the caller has"));
-        }
-        let of = &realm.realm.id;
-        Ok(self.write(async |tx| users::leave_group(&tx, of, id, group).await).await?)
-    }
-
-    /// Sets a user's password for him. A temporary one must be changed at the next login.
-    ///
-    /// # Errors
-    /// [`Error::Password`], [`Error::Denied`] when the user holds more authority than the caller.
+    /// [`Error::Password`]; [`Error::Invalid`] for a blank password (`password`) or a service account;
+    /// [`Error::Denied`], also if the user has permissions that the caller lacks.
     pub async fn reset_password(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         record: &UserRecord,
         new: NewPassword,
-        actor: &Actor,
-        ip: &str,
     ) -> Result<(), Error> {
+        let (user, ip) = (&record.user, &actor.request().ip);
+        actor.require(realm, Permission::ManageUsers, Resource::User(&user.id))?;
+        if new.password.expose().trim().is_empty() {
+            return Err(invalid("password", "Empty password not allowed"));
+        }
+        may_have_credentials(user)?;
         actor.require_permissions_of_user(realm, record)?;
-        self.meets_policy(realm, &record.user, &new.password, ip).await?.map_err(Error::Password)?;
-        self.set_password(realm, &record.user.id, new.password, new.temporary, ip).await
+        self.meets_policy(realm, user, &new.password, ip).await?.map_err(Error::Password)?;
+        let audit = actor.audit_user(realm, Operation::Action, &user.id, "/reset-password");
+        self.set_password_audited(&audit, realm, &user.id, new, ip).await
     }
 
     /// Creates the service account of a client within a transaction.
@@ -298,15 +298,15 @@ impl Core {
     async fn named_conflict<T>(
         &self,
         realm: &RealmView,
-        written: Result<T, keyraft_store::Error>,
+        written: Result<T, Error>,
         user: &User,
     ) -> Result<T, Error> {
         match written {
-            Err(keyraft_store::Error::Conflict { .. }) => {
+            Err(Error::Conflict { .. }) => {
                 self.is_free(realm, &user_profile::values_of(user), Some(&user.id)).await?;
                 Err(Error::Conflict { what: "user", name: user.username.clone() })
             }
-            other => Ok(other?),
+            other => other,
         }
     }
 
@@ -315,19 +315,17 @@ impl Core {
         &self,
         realm: &RealmView,
         user: &User,
-        given: &Rest,
+        given: &UserInput,
         now: UnixMs,
         ip: &str,
     ) -> Result<Vec<NewCredential>, Error> {
         let policy = PasswordPolicy::of(realm.realm.password_policy.as_deref());
         let mut new = Vec::new();
-        for given in objects(given, "credentials") {
-            let given = &mut given.clone();
-            crate::import::credentials::renew(given);
+        for given in given.credentials() {
+            let given = given.in_current_format()?;
             // Keycloak looks at the switch of what is called a password alone.
-            let temporary = flag(given, "temporary") == Some(true) && text(given, "type") == Some(PASSWORD);
-            let hashed = (text(given, "secretData"), text(given, "credentialData"));
-            let credential = match (text(given, "value"), hashed) {
+            let temporary = given.temporary == Some(true) && given.kind.as_deref() == Some(PASSWORD);
+            let credential = match (given.value.as_deref(), (given.secret_data, given.credential_data)) {
                 (Some(password), _) => {
                     let password = Secret::new(password);
                     check_new(&policy, user, &password).await.map_err(Error::Password)?;
@@ -335,11 +333,11 @@ impl Core {
                 }
                 (None, (Some(secret_data), Some(credential_data))) => Credential {
                     id: keyraft_model::CredentialId::random(),
-                    kind: text(given, "type").unwrap_or(PASSWORD).to_owned(),
-                    user_label: text(given, "userLabel").map(str::to_owned),
-                    created_date: given.get("createdDate").and_then(Value::as_i64).unwrap_or(now.0),
-                    secret_data: secret_data.to_owned(),
-                    credential_data: credential_data.to_owned(),
+                    kind: given.kind.unwrap_or_else(|| PASSWORD.to_owned()),
+                    user_label: given.user_label,
+                    created_date: given.created_date.unwrap_or(now.0),
+                    secret_data,
+                    credential_data,
                     ..Credential::default()
                 },
                 _ => return Err(invalid("credentials", "No password provided")),
@@ -350,12 +348,33 @@ impl Core {
     }
 }
 
+impl Actor {
+    /// Starts a `USER` event. `subpath` follows the user's path, and is empty or starts with a slash.
+    pub(crate) fn audit_user(
+        &self,
+        realm: &RealmView,
+        operation: Operation,
+        user: &UserId,
+        subpath: &str,
+    ) -> Audit {
+        self.audit(realm, operation, ResourceType::User, format_args!("users/{user}{subpath}"))
+    }
+}
+
+/// Refuses credentials for a service account, which authenticates through its client.
+fn may_have_credentials(user: &User) -> Result<(), Error> {
+    match user.service_account_client {
+        Some(_) => Err(invalid(SERVICE_ACCOUNT_FIELD, "You can not manage credentials for this user")),
+        None => Ok(()),
+    }
+}
+
 /// The groups that a new user joins: the realm's and those that his representation names by path.
-fn joined(realm: &RealmView, given: &Rest, actor: &Actor) -> Result<Vec<GroupId>, Error> {
+fn joined(realm: &RealmView, given: &UserInput, actor: &Actor) -> Result<Vec<GroupId>, Error> {
     let mut groups = realm.realm.default_groups.clone();
-    for path in texts(given, "groups").unwrap_or_default() {
+    for path in given.groups.as_deref().unwrap_or_default() {
         let sentence = || format!("Unable to find group specified by path: {path}");
-        let group = realm.groups.find_by_path(&path).ok_or_else(|| invalid("groups", sentence()))?;
+        let group = realm.groups.find_by_path(path).ok_or_else(|| invalid("groups", sentence()))?;
         if !may_join(realm, &group.id, actor) {
             return Err(Error::Denied("the group carries more authority than its giver has"));
         }
@@ -371,7 +390,7 @@ async fn judged(
     on: &impl Source,
     realm: &RealmView,
     record: &UserRecord,
-    given: &Rest,
+    given: &UserInput,
     actor: &Actor,
 ) -> Result<MultiAttributes, Error> {
     let stored = user_profile::values_of(&record.user);
@@ -379,8 +398,8 @@ async fn judged(
     names::are_free(on, realm, &attributes, Some(&record.user.id)).await?;
     let values = check(realm, &attributes, Some((&record.user, &stored)))?;
     let changes_access = ["username", "email"].iter().any(|name| values.get(*name) != stored.get(*name))
-        || objects(given, "credentials").next().is_some()
-        || flag(given, "enabled").is_some_and(|enabled| enabled != record.user.enabled)
+        || !given.credentials().is_empty()
+        || given.enabled.is_some_and(|enabled| enabled != record.user.enabled)
         || (unlinks(given) && federation::link(&record.user).is_some());
     if changes_access {
         actor.require_permissions_of_user(realm, record)?;
@@ -390,8 +409,8 @@ async fn judged(
 }
 
 /// Whether a representation makes the user a local one: its `federationLink` is blank.
-fn unlinks(given: &Rest) -> bool {
-    text(given, "federationLink").is_some_and(|link| link.trim().is_empty())
+fn unlinks(given: &UserInput) -> bool {
+    given.federation_link.as_deref().is_some_and(|link| link.trim().is_empty())
 }
 
 /// Protects the stored `enabled` from a read-modify-write.
@@ -399,10 +418,10 @@ fn unlinks(given: &Rest) -> bool {
 /// A user whose organization or federation provider is disabled is shown with `enabled: false`. Storing that would keep
 /// the user disabled after the cause is gone, and ignoring it would drop a deliberate change. So it is refused, as Keycloak
 /// refuses it, unless it is the only field and thus cannot have come from a read.
-fn keep_enabled(realm: &RealmView, stored: &User, given: &Rest) -> Result<(), Error> {
+fn keep_enabled(realm: &RealmView, stored: &User, given: &UserInput) -> Result<(), Error> {
     let is_ambiguous = stored.enabled
-        && flag(given, "enabled") == Some(false)
-        && given.iter().any(|(name, value)| name != "enabled" && !value.is_null());
+        && given.enabled == Some(false)
+        && given.to_object().keys().any(|name| name != "enabled");
     match eligibility::check_account(realm, stored) {
         Err(cause) if is_ambiguous => Err(invalid(
             "enabled",
@@ -413,16 +432,16 @@ fn keep_enabled(realm: &RealmView, stored: &User, given: &Rest) -> Result<(), Er
 }
 
 /// Lays over a user what a representation says; `actions` are its required actions.
-fn change(user: &mut User, values: MultiAttributes, given: &Rest, actions: Option<&[String]>) {
+fn change(user: &mut User, values: MultiAttributes, given: &UserInput, actions: Option<&[String]>) {
     user_profile::set_values(user, values);
-    user.email_verified = flag(given, "emailVerified").unwrap_or(user.email_verified);
+    user.email_verified = given.email_verified.unwrap_or(user.email_verified);
     if let Some(actions) = actions {
         user.required_actions = actions.to_vec();
     }
     if unlinks(given) {
         user.federation_link = None;
     }
-    if let Some(enabled) = flag(given, "enabled") {
+    if let Some(enabled) = given.enabled {
         user.enabled = enabled;
         if enabled {
             user.attributes.shift_remove("disabledReason");
@@ -451,8 +470,8 @@ fn check(
 
 /// The attributes that a representation means: its own if it has them, else the stored ones, and over them
 /// the members that every user has.
-fn given_attributes(given: &Rest, stored: Option<&MultiAttributes>) -> MultiAttributes {
-    let own = crate::overlay::multi_attributes(given, "attributes");
+fn given_attributes(given: &UserInput, stored: Option<&MultiAttributes>) -> MultiAttributes {
+    let own = given.attributes.as_ref().map(MultiAttributesInput::to_attributes);
     let mut attributes = match (own, stored) {
         (Some(mut own), Some(stored)) => {
             if !own.contains_key("username") {
@@ -463,8 +482,13 @@ fn given_attributes(given: &Rest, stored: Option<&MultiAttributes>) -> MultiAttr
         (Some(own), None) => own,
         (None, stored) => stored.cloned().unwrap_or_default(),
     };
-    for name in ROOT {
-        if let Some(value) = text(given, name) {
+    for (name, value) in [
+        (user_attribute::USERNAME, &given.username),
+        (user_attribute::EMAIL, &given.email),
+        (user_attribute::FIRST_NAME, &given.first_name),
+        (user_attribute::LAST_NAME, &given.last_name),
+    ] {
+        if let Some(value) = value.as_deref() {
             // A name of blanks alone is none.
             let is_none = matches!(name, "firstName" | "lastName") && value.trim_matches(' ').is_empty();
             attributes.insert(name.to_owned(), vec![if is_none { String::new() } else { value.to_owned() }]);
@@ -474,13 +498,13 @@ fn given_attributes(given: &Rest, stored: Option<&MultiAttributes>) -> MultiAttr
 }
 
 /// Required actions that the realm knows; Keycloak drops others without a word.
-fn known_actions(realm: &RealmView, wanted: Vec<String>) -> Vec<String> {
+fn known_actions(realm: &RealmView, wanted: &[String]) -> Vec<String> {
     let mut known: Vec<String> = Vec::new();
     for action in wanted {
-        if realm.required_actions.iter().any(|registered| registered.alias == action)
-            && !known.contains(&action)
+        if realm.required_actions.iter().any(|registered| registered.alias == *action)
+            && !known.contains(action)
         {
-            known.push(action);
+            known.push(action.clone());
         }
     }
     known

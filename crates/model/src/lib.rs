@@ -5,6 +5,7 @@
 //! room does not know by name it keeps in `rest`, so that an export gives back what an import brought.
 //! It refuses to touch the clock, randomness, a database or the network.
 
+pub mod action_id;
 pub mod admin_event;
 pub mod client;
 pub mod client_scope;
@@ -12,7 +13,9 @@ pub mod clock;
 pub mod component;
 pub mod consent;
 pub mod credential;
+pub mod credential_type;
 pub mod event;
+pub mod federated_identity;
 pub mod flow;
 pub mod group;
 pub mod id;
@@ -24,6 +27,7 @@ pub mod role;
 pub mod secrets;
 pub mod text;
 pub mod user;
+pub mod user_attribute;
 
 pub use admin_event::{Operation, ResourceType};
 pub use client::{Client, ProtocolMapper};
@@ -33,6 +37,7 @@ pub use component::Component;
 pub use consent::Consent;
 pub use credential::{Credential, CredentialSummary};
 pub use event::{AdminEvent, AuthDetails, Event};
+pub use federated_identity::FederatedIdentity;
 pub use flow::{AuthenticatorConfig, Execution, Flow, Requirement};
 pub use group::Group;
 pub use id::{

@@ -35,20 +35,9 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     cx.takes("application/json")?;
     let organization = found(&cx)?;
-    let broker = brokers::find_by_alias_or_id(&cx.realm.realm, &word(&cx.body));
-    let broker = broker.ok_or_else(|| Error::message(UNKNOWN))?;
-    let alias = brokers::alias(broker).to_owned();
-    match organizations::of_broker(broker) {
-        None => {}
-        Some(id) if id == organization.id.as_str() => {
-            let sentence = "Identity provider already associated to the organization".to_owned();
-            return Err(Error::Message(StatusCode::CONFLICT, sentence));
-        }
-        Some(_) => {
-            return Err(Error::message("Identity provider already associated with a different organization"));
-        }
-    }
-    cx.core.set_broker_organization(&cx.realm, &alias, Some(&organization.id)).await?;
+    cx.core
+        .link_organization_identity_provider(&cx.actor, &cx.realm, &organization.id, &word(&cx.body))
+        .await?;
     Ok(Reply::Nothing)
 }
 
@@ -60,6 +49,9 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `DELETE …/{alias}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    cx.core.set_broker_organization(&cx.realm, brokers::alias(own(&cx, UNKNOWN)?), None).await?;
+    own(&cx, UNKNOWN)?;
+    cx.core
+        .unlink_organization_identity_provider(&cx.actor, &cx.realm, &found(&cx)?.id, cx.parameter("alias"))
+        .await?;
     Ok(Reply::Nothing)
 }

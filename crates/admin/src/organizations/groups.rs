@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::{brokers, found, members};
 use crate::{
-    context::{Context, told},
+    context::Context,
     error::Error,
     groups::{client_ids, is_named},
     query::DEFAULT_MAX,
@@ -174,40 +174,29 @@ pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
 /// `GET …/{group-id}/members`. Who may only query users gets an empty list.
 pub(crate) async fn list_members(cx: Context) -> Result<Reply, Error> {
     let (organization, group, page) = (found(&cx)?, group(&cx)?, cx.query.page(Some(DEFAULT_MAX))?);
-    let users = cx.core.list_members(&cx.realm, &group.id, page.offset(), page.limit()).await?;
+    let users = cx.core.list_members(&cx.actor, &cx.realm, &group.id, page.offset(), page.limit()).await?;
     members::listed(&cx, organization, &users, cx.query.flag("briefRepresentation").unwrap_or(false)).await
 }
 
-/// The user of the path, and what an event tells of him and the group.
+/// The group and the user of the path.
 async fn member(cx: &Context) -> Result<(&Group, std::sync::Arc<UserRecord>), Error> {
     let group = group(cx)?;
     let record = cx.core.user(&cx.realm, &UserId::from(cx.parameter("userId"))).await?;
     let record = record.ok_or_else(|| missing("User does not exist"))?;
-    let shape = GroupShape { full: None, counted: false, access: None };
-    told("GroupRepresentation", || representation::group(&cx.realm, group, shape, vec![]));
-    crate::context::audit::detail("email", record.user.email.as_deref().unwrap_or_default());
-    crate::context::audit::detail("username", &record.user.username);
     Ok((group, record))
 }
 
 /// `PUT …/{group-id}/members/{userId}`: only members of the organization.
 pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
     let (group, record) = member(&cx).await?;
-    if record.user.membership(&found(&cx)?.id).is_none() {
-        return Err(Error::message("User is not member of the organization"));
-    }
-    if record.groups.contains(&group.id) {
-        let sentence = "User is already a member of the group".to_owned();
-        return Err(Error::Message(StatusCode::CONFLICT, sentence));
-    }
-    cx.core.join_group(&cx.realm, &record.user.id, &group.id, &cx.actor).await?;
+    cx.core.join_group(&cx.actor, &cx.realm, &record, group).await?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE …/{group-id}/members/{userId}`; leaving a group that he is not in changes nothing.
 pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
     let (group, record) = member(&cx).await?;
-    cx.core.leave_group(&cx.realm, &record.user.id, &group.id, &cx.actor).await?;
+    cx.core.leave_group(&cx.actor, &cx.realm, &record, group).await?;
     Ok(Reply::Nothing)
 }
 

@@ -5,21 +5,17 @@
 
 use http::StatusCode;
 use keyraft_core::{
-    action_tokens::ActionToken,
-    actor::Permission,
-    organizations::{Asking, Invitations},
+    Error as CoreError,
+    mail::MailError,
+    organizations::{InvitationInput, Invitations},
 };
 use keyraft_model::{Invitation, InvitationId, Organization, UserId};
-use keyraft_web::{
-    extract::query_value,
-    mail::{Letter, MailedLink},
-};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::found;
 use crate::{
-    context::{Context, told},
-    emails::{ACCOUNT, failed, message, texts},
+    context::Context,
+    emails::failed,
     error::Error,
     form::Form,
     query::Query,
@@ -27,18 +23,21 @@ use crate::{
     representation::{Members, put, put_some},
 };
 
-/// The organization of the path, if it takes members now.
-fn open(cx: &Context) -> Result<&Organization, Error> {
-    let organization = found(cx)?;
-    if organization.enabled { Ok(organization) } else { Err(Error::message("Organization is disabled")) }
-}
-
 /// The invitation of the path: to that organization alone.
 async fn invitation(cx: &Context, organization: &Organization) -> Result<Invitation, Error> {
-    let found = cx.core.invitation(&cx.realm, &InvitationId::from(cx.parameter("id"))).await?;
-    found
-        .filter(|found| found.organization == organization.id)
-        .ok_or_else(|| Error::Message(StatusCode::NOT_FOUND, "Invitation not found".to_owned()))
+    let id = InvitationId::from(cx.parameter("id"));
+    cx.core.find_invitation(&cx.actor, &cx.realm, &organization.id, &id).await.map_err(refused)
+}
+
+/// Maps the errors of invitations to Keycloak's response bodies.
+fn refused(error: CoreError) -> Error {
+    match error {
+        CoreError::NotFound("invitation") => {
+            Error::Message(StatusCode::NOT_FOUND, "Invitation not found".to_owned())
+        }
+        CoreError::Invalid { field, rule } if field == "id" => Error::plain(rule),
+        other => other.into(),
+    }
 }
 
 /// A field of the form that came: scripts send it as a query is written, Keycloak's own client as one with files.
@@ -65,14 +64,6 @@ fn shown(invitation: &Invitation, is_expired: bool) -> Value {
     Value::Object(shown)
 }
 
-/// What an event about an invitation keeps.
-fn told_of(invitation: &Invitation) {
-    let Invitation { id, organization, email, .. } = invitation;
-    let kept =
-        || json!({"id": id, "organizationId": organization, "email": email, "sentDate": 0, "expiresAt": 0});
-    told("OrganizationInvitationRepresentation", kept);
-}
-
 /// `GET …`: by id.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
@@ -92,7 +83,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         },
     };
     let page = (page.offset(), page.limit());
-    let listed = cx.core.list_invitations(&cx.realm, &organization.id, &query, page).await?;
+    let listed = cx.core.list_invitations(&cx.actor, &cx.realm, &organization.id, &query, page).await?;
     Ok(Reply::Json(listed.iter().map(|one| shown(one, one.is_expired(now))).collect()))
 }
 
@@ -106,72 +97,34 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/{id}`: its link is void.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let invitation = invitation(&cx, found(&cx)?).await?;
-    told_of(&invitation);
-    cx.core.delete_invitation(&cx.realm, &invitation).await?;
+    cx.core.delete_invitation(&cx.actor, &cx.realm, &invitation).await?;
     Ok(Reply::Nothing)
 }
 
 /// `POST …/{id}/resend`: another one in its place, with a link of its own.
 pub(crate) async fn resend(cx: Context) -> Result<Reply, Error> {
-    let organization = open(&cx)?;
-    let former = invitation(&cx, organization).await?;
-    let names = (former.first_name.as_deref(), former.last_name.as_deref());
-    let asking = cx.core.invite(&cx.realm, organization, &former.email, names, Some(&former.id)).await?;
-    send(&cx, organization, asking, Some(&former.id)).await
+    let id = InvitationId::from(cx.parameter("id"));
+    reply(cx.core.resend_invitation(&cx.actor, &cx.realm, found(&cx)?, &id, &cx).await)
 }
 
 /// `POST members/invite-user`: whoever has the address, or will have an account with it.
 pub(crate) async fn invite(cx: Context) -> Result<Reply, Error> {
-    let organization = open(&cx)?;
-    let (first, last) = (field(&cx, "firstName"), field(&cx, "lastName"));
-    let email = field(&cx, "email").unwrap_or_default();
-    let asking =
-        cx.core.invite(&cx.realm, organization, &email, (first.as_deref(), last.as_deref()), None).await?;
-    send(&cx, organization, asking, None).await
+    let input = InvitationInput {
+        email: field(&cx, "email"),
+        first_name: field(&cx, "firstName"),
+        last_name: field(&cx, "lastName"),
+    };
+    reply(cx.core.invite(&cx.actor, &cx.realm, found(&cx)?, &input, &cx).await)
 }
 
 /// `POST members/invite-existing-user`.
 pub(crate) async fn invite_user(cx: Context) -> Result<Reply, Error> {
-    let organization = open(&cx)?;
-    let id = field(&cx, "id").filter(|id| !id.trim().is_empty());
-    let id = id.ok_or_else(|| Error::plain("To invite a member you need to provide the user id"))?;
-    let Some(record) = cx.core.user(&cx.realm, &UserId::from(id.as_str())).await? else {
-        // Who may not look for users is not told who is none.
-        cx.require(Permission::QueryUsers)?;
-        return Err(Error::message("User does not exist"));
-    };
-    let asking = cx.core.invite_user(&cx.realm, organization, &record.user).await?;
-    send(&cx, organization, asking, None).await
+    let id = UserId::from(field(&cx, "id").unwrap_or_default());
+    reply(cx.core.invite_user(&cx.actor, &cx.realm, found(&cx)?, &id, &cx).await)
 }
 
-async fn send(
-    cx: &Context,
-    organization: &Organization,
-    asking: Asking,
-    former: Option<&InvitationId>,
-) -> Result<Reply, Error> {
-    let Asking { invitation, user } = asking;
-    let issuer = cx.origin.issuer(&cx.realm.realm);
-    let account = format!("{issuer}/account/");
-    let target = organization.redirect_url.as_deref().filter(|url| !url.is_empty()).unwrap_or(&account);
-    let token = ActionToken::invitation(&issuer, &invitation, user.as_ref(), ACCOUNT, target);
-    let key = token.sign(&cx.core, &cx.realm).await?;
-    let key = query_value(&key);
-    let href = if user.is_some() {
-        format!("{issuer}/login-actions/action-token?key={key}")
-    } else {
-        let registrations = format!("{issuer}/protocol/openid-connect/registrations");
-        format!("{registrations}?response_type=code&client_id={ACCOUNT}&token={key}")
-    };
-    let t = texts(cx, &user.unwrap_or_default());
-    let link = MailedLink { href: &href, lifespan: invitation.expires.since(invitation.sent) };
-    let letter = Letter::invitation(&t, &organization.name, link);
-    told_of(&invitation);
-    let sent = cx
-        .core
-        .send_mail(&cx.realm, cx.origin.realm_base(&cx.realm.realm), &message(&invitation.email, letter))
-        .await;
-    sent.map_err(|_| failed("Failed to send invite email".to_owned()))?;
-    cx.core.keep_invitation(&cx.realm, &invitation, former).await?;
-    Ok(Reply::Nothing)
+fn reply(sent: Result<Result<(), MailError>, CoreError>) -> Result<Reply, Error> {
+    sent.map_err(refused)?
+        .map(|()| Reply::Nothing)
+        .map_err(|_| failed("Failed to send invite email".to_owned()))
 }

@@ -5,9 +5,9 @@ use keyraft_model::{Organization, User, UserId};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-use super::{DEFAULT_MAX, found, shown, switched_on};
+use super::{DEFAULT_MAX, found, switched_on};
 use crate::{
-    context::{Context, told},
+    context::Context,
     error::Error,
     reply::Reply,
     representation::{self, put},
@@ -49,7 +49,7 @@ pub(super) async fn listed(
     if !cx.actor.has(Permission::ViewMembers) {
         return Ok(Reply::Json(json!([])));
     }
-    let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.realm.realm.id, members).await?) };
+    let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.actor, &cx.realm, members).await?) };
     let shown = members.iter().map(|user| {
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
         as_member(cx, user, of, totp)
@@ -71,30 +71,23 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         managed: kind.transpose()?,
     };
     let page = (page.offset(), page.limit());
-    let members = cx.core.list_organization_members(&cx.realm, &organization.id, &query, page).await?;
+    let members =
+        cx.core.list_organization_members(&cx.actor, &cx.realm, &organization.id, &query, page).await?;
     listed(&cx, organization, &members, true).await
 }
 
 /// `GET …/count`: a bare number.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
-    if !cx.actor.has(Permission::ViewMembers) {
-        return Ok(Reply::Json(json!(0)));
-    }
-    let count = cx.core.count_organization_members(&cx.realm, &organization.id).await?;
+    let count = cx.core.count_organization_members(&cx.actor, &cx.realm, &organization.id).await?;
     Ok(Reply::Json(json!(count)))
 }
 
 /// `GET …/{member-id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let record = member(&cx).await?;
-    let totp = cx.core.has_otp(&cx.realm.realm.id, &record.user.id).await?;
+    let totp = crate::users::has_otp(&cx, &record.user).await?;
     Ok(Reply::Json(as_member(&cx, &record.user, found(&cx)?, Some(totp))))
-}
-
-/// What an event about a membership keeps: the organization.
-fn told_of(organization: &Organization) {
-    told("OrganizationRepresentation", || Value::Object(shown(organization, true)));
 }
 
 /// `POST …`: the body is a user's id, with quotes or without.
@@ -102,8 +95,8 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     cx.takes("application/json")?;
     let organization = found(&cx)?;
     let id = super::brokers::word(&cx.body);
-    told_of(organization);
-    let joined = cx.core.join_organization(&cx.realm, &organization.id, &UserId::from(id.as_str())).await;
+    let joined =
+        cx.core.join_organization(&cx.actor, &cx.realm, organization, &UserId::from(id.as_str())).await;
     joined.map_err(|error| match error {
         CoreError::NotFound("user") => Error::no_path(),
         other => other.into(),
@@ -114,9 +107,8 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/{member-id}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
-    told_of(organization);
     let id = UserId::from(cx.parameter("member-id"));
-    let left = cx.core.leave_organization(&cx.realm, &organization.id, &id, &cx.actor).await;
+    let left = cx.core.leave_organization(&cx.actor, &cx.realm, organization, &id).await;
     left.map_err(|error| match error {
         CoreError::NotFound(_) => Error::no_path(),
         other => other.into(),

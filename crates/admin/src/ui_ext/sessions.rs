@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::{
-    backing::Whose,
-    session::{Kind, UserSession},
-};
+use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_model::ClientUuid;
 use serde_json::{Value, json};
 
@@ -13,19 +10,17 @@ use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply};
 
 /// `GET sessions`.
 pub(crate) async fn all(cx: Context) -> Result<Reply, Error> {
-    let whose = Whose::Realm(cx.realm.realm.id.clone());
-    shown(&cx, &whose, None).await
+    shown(&cx, None).await
 }
 
 /// `GET sessions/client`.
 pub(crate) async fn of_client(cx: Context) -> Result<Reply, Error> {
     let id = ClientUuid::from(cx.query.filled("clientId").ok_or_else(Error::confused)?);
     let client = cx.core.client_by_id(&cx.realm, &id).await?.ok_or_else(Error::confused)?;
-    let whose = Whose::Client(cx.realm.realm.id.clone(), client.client.id.clone());
-    shown(&cx, &whose, Some(&client.client.id)).await
+    shown(&cx, Some(&client.client.id)).await
 }
 
-async fn shown(cx: &Context, whose: &Whose, client: Option<&ClientUuid>) -> Result<Reply, Error> {
+async fn shown(cx: &Context, client: Option<&ClientUuid>) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let kinds: &[Kind] = match cx.query.filled("type") {
         None | Some("ALL") => &[Kind::Online, Kind::Offline],
@@ -39,7 +34,10 @@ async fn shown(cx: &Context, whose: &Whose, client: Option<&ClientUuid>) -> Resu
     for kind in kinds {
         let mut first = 0;
         while rows.len() < wanted {
-            let found = cx.core.sessions.page(whose, *kind, (first, DEFAULT_MAX)).await?;
+            let found = cx
+                .core
+                .list_realm_sessions(&cx.actor, &cx.realm, client, *kind, (first, DEFAULT_MAX))
+                .await?;
             for session in &found {
                 rows.extend(row(cx, session, &search, client).await?);
             }

@@ -9,7 +9,7 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{Core, Error};
 use keyraft_login::identity;
 use keyraft_model::Event;
-use keyraft_oidc::{Oidc, backchannel};
+use keyraft_oidc::Oidc;
 use keyraft_web::headers::ContentPolicy;
 use keyraft_web::{
     Form, Notice, Page, Query, RequestId, RequestOrigin, Tone, csrf, device, failure, page, time,
@@ -84,11 +84,8 @@ async fn end(
 ) -> Result<usize, Error> {
     let own = &visitor.identity.session;
     let now = core.sessions.view().await?.now();
-    let issuer = call.origin.issuer(&visitor.realm.realm);
-    let mut held = core.sessions.of_user(&own.realm, &own.user, ALL_KINDS).await?;
-    held.retain(|session| session.sid != own.sid && chosen(&name_of(&session.sid)));
-    let which: Vec<_> = held.iter().map(|session| (session.sid.clone(), session.kind)).collect();
-    let ended = backchannel::end_several(core, (&visitor.realm, &issuer), &which).await?;
+    let is_chosen = |session: &UserSession| session.sid != own.sid && chosen(&name_of(&session.sid));
+    let ended = core.end_own_sessions(&visitor.actor, &visitor.realm, &own.user, is_chosen).await?;
     for session in &ended {
         core.events.emit(&Event {
             time: now,
@@ -105,7 +102,7 @@ async fn end(
 
 async fn page(core: &Core, visitor: &Visitor, call: &Call) -> Result<Page, Error> {
     let own = &visitor.identity.session;
-    let mut sessions = core.sessions.of_user(&own.realm, &own.user, ALL_KINDS).await?;
+    let mut sessions = core.list_user_sessions(&visitor.actor, &visitor.realm, &own.user, ALL_KINDS).await?;
     // An offline session has the handle of the session that it came from: they are one device.
     let mut seen = HashSet::new();
     sessions.retain(|session| seen.insert(session.sid.clone()));

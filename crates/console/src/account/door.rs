@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode};
+use keyraft_core::actor::Actor;
 use keyraft_core::eligibility::{self, Ineligible};
 use keyraft_core::user_profile::Editor;
 use keyraft_core::{Core, Error, RealmView, UserRecord, authz};
@@ -33,6 +34,7 @@ pub(super) struct Visitor {
     pub(super) realm: Arc<RealmView>,
     pub(super) identity: Identity,
     pub(super) user: Arc<UserRecord>,
+    pub(super) actor: Actor,
     pub(super) t: Messages,
     pub(super) root: String,
     home: String,
@@ -90,7 +92,8 @@ impl Visitor {
             return Err(Box::new(refusal.page(StatusCode::FORBIDDEN, "accessDenied")));
         }
         let root = call.origin.root.clone();
-        Ok(Self { realm, identity, user, t, root, home })
+        let actor = super::self_service(&realm, &user.user.id, &call.origin);
+        Ok(Self { realm, identity, user, actor, t, root, home })
     }
 
     /// What stands around the page.

@@ -12,7 +12,7 @@ mod sessions;
 use axum::body::Bytes;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
-use keyraft_core::actor::Principal;
+use keyraft_core::actor::{Actor, Principal};
 use keyraft_core::{Core, Error};
 use keyraft_model::Event;
 use keyraft_oidc::Oidc;
@@ -51,7 +51,7 @@ struct Call {
     core: Core,
     bearer: Bearer,
     t: Messages,
-    issuer: String,
+    actor: Actor,
     roles: Vec<String>,
     ask: Ask,
 }
@@ -174,8 +174,8 @@ async fn enter(oidc: &Oidc, ask: Ask) -> Result<Call, Refusal> {
         return Err(unauthorized());
     }
     let t = Messages::for_locale(&realm.realm, &Locales::read(&ask.headers, &ask.query));
-    let issuer = ask.origin.issuer(&realm.realm);
-    Ok(Call { core: oidc.core.clone(), bearer, t, issuer, roles, ask })
+    let actor = super::self_service(&realm, &bearer.user.user.id, &ask.origin);
+    Ok(Call { core: oidc.core.clone(), bearer, t, actor, roles, ask })
 }
 
 async fn route(call: &Call) -> Result<Reply, Refusal> {

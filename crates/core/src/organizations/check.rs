@@ -1,10 +1,11 @@
 //! What an organization must be before it is kept, with Keycloak's sentences.
 
-use super::attributes;
+use super::OrganizationInput;
 use crate::{
     Error, RealmView,
     brokers::unaddressable,
-    overlay::{fits, flag, invalid, objects, text},
+    input::MultiAttributesInput,
+    overlay::{fits, invalid},
 };
 use keyraft_model::{Domain, Organization, OrganizationId, Rest};
 
@@ -21,11 +22,11 @@ const MAX_LABEL: usize = 63;
 ///
 /// # Errors
 /// [`Error::Invalid`].
-pub(super) fn created(view: &RealmView, given: &Rest) -> Result<Organization, Error> {
-    let name = text(given, "name").filter(|name| !name.trim().is_empty());
+pub(super) fn created(view: &RealmView, given: &OrganizationInput) -> Result<Organization, Error> {
+    let name = given.name.as_deref().filter(|name| !name.trim().is_empty());
     let name = name.ok_or_else(|| invalid("name", "Name can not be null"))?;
     address(given)?;
-    let alias = text(given, "alias").filter(|alias| !alias.trim().is_empty());
+    let alias = given.alias.as_deref().filter(|alias| !alias.trim().is_empty());
     if let Some(fault) = unaddressable(alias.unwrap_or(name)) {
         return Err(match alias {
             Some(_) => invalid("reserved", fault),
@@ -43,16 +44,19 @@ pub(super) fn created(view: &RealmView, given: &Rest) -> Result<Organization, Er
 ///
 /// # Errors
 /// [`Error::Invalid`].
-pub(super) fn filled(view: &RealmView, given: &Rest, was: &Organization) -> Result<Organization, Error> {
-    let words = |name: &str| text(given, name).map(str::to_owned);
+pub(super) fn filled(
+    view: &RealmView,
+    given: &OrganizationInput,
+    was: &Organization,
+) -> Result<Organization, Error> {
     let organization = Organization {
         id: was.id.clone(),
         alias: was.alias.clone(),
-        name: words("name").unwrap_or_default(),
-        enabled: flag(given, "enabled").unwrap_or(true),
-        description: words("description"),
+        name: given.name.clone().unwrap_or_default(),
+        enabled: given.enabled.unwrap_or(true),
+        description: given.description.clone(),
         redirect_url: address(given)?,
-        attributes: attributes(given),
+        attributes: given.attributes.as_ref().map(MultiAttributesInput::to_attributes).unwrap_or_default(),
         domains: domains(view, given, was)?,
         rest: Rest::new(),
     };
@@ -62,8 +66,8 @@ pub(super) fn filled(view: &RealmView, given: &Rest, was: &Organization) -> Resu
 }
 
 /// Where a representation leads members to.
-fn address(given: &Rest) -> Result<Option<String>, Error> {
-    let Some(address) = text(given, "redirectUrl").filter(|address| !address.is_empty()) else {
+fn address(given: &OrganizationInput) -> Result<Option<String>, Error> {
+    let Some(address) = given.redirect_url.as_deref().filter(|address| !address.is_empty()) else {
         return Ok(None);
     };
     if !is_web(address) {
@@ -74,10 +78,10 @@ fn address(given: &Rest) -> Result<Option<String>, Error> {
 }
 
 /// The domains of a representation, each once, by name.
-fn domains(view: &RealmView, given: &Rest, of: &Organization) -> Result<Vec<Domain>, Error> {
+fn domains(view: &RealmView, given: &OrganizationInput, of: &Organization) -> Result<Vec<Domain>, Error> {
     let mut domains: Vec<Domain> = Vec::new();
-    for given in objects(given, "domains") {
-        let name = text(given, "name").unwrap_or_default();
+    for given in given.domains.as_deref().unwrap_or_default() {
+        let name = given.name.as_deref().unwrap_or_default();
         if name.trim().is_empty() {
             return Err(invalid("domains", "Domain name cannot be empty"));
         }
@@ -93,7 +97,7 @@ fn domains(view: &RealmView, given: &Rest, of: &Organization) -> Result<Vec<Doma
             return Err(invalid("domains", taken));
         }
         if domains.iter().all(|known| known.name != name) {
-            domains.push(Domain { name, verified: flag(given, "verified").unwrap_or(false) });
+            domains.push(Domain { name, verified: given.verified.unwrap_or(false) });
         }
     }
     domains.sort_by(|a, b| a.name.cmp(&b.name));

@@ -1,6 +1,6 @@
 //! Deletes an organization of any size.
 
-use keyraft_model::{GroupId, OrganizationId, RealmId, UserId};
+use keyraft_model::{GroupId, Operation, OrganizationId, RealmId, ResourceType, UserId};
 use keyraft_store::{
     Tx,
     dependents::{self, Cursor, Owner},
@@ -8,7 +8,11 @@ use keyraft_store::{
 };
 
 use super::{WHAT, of_broker};
-use crate::{Core, Error, RealmView, actor::Actor, brokers};
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    brokers,
+};
 
 /// The point at which the next transaction continues.
 enum Step {
@@ -23,21 +27,29 @@ impl Core {
     /// the realm's again. A large one takes several transactions; after a failure, calling it again continues the work.
     ///
     /// # Errors
-    /// [`Error::NotFound`]; [`Error::Denied`] when a managed member has more authority than the caller.
+    /// [`Error::NotFound`]; [`Error::Denied`], also if a managed member has permissions that the caller lacks.
     pub async fn delete_organization(
         &self,
+        actor: &Actor,
         view: &RealmView,
         id: &OrganizationId,
-        actor: &Actor,
     ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(id))?;
         self.require_managed_members(view, id, actor).await?;
+        let audit = actor.audit(
+            view,
+            Operation::Delete,
+            ResourceType::Organization,
+            format_args!("organizations/{id}"),
+        );
         let realm = &view.realm.id;
         let mut next = Some(Step::Dependents(Cursor::default()));
         while let Some(step) = next.take() {
             let step = &step;
-            let (deleted, rest) = self.write(async |tx| run(&tx, realm, id, step).await).await?;
+            let (deleted, rest) =
+                self.write_audited(&audit, async |tx| run(&tx, realm, id, step).await).await?;
             for user in deleted {
-                self.sessions.end_of_user(realm, &user).await?;
+                self.sessions.end_of_user(realm, &user, actor.request().issuer.as_deref()).await?;
             }
             next = rest;
         }

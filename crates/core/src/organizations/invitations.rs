@@ -3,38 +3,134 @@
 //! An invitation is kept when its mail is on the way. Its row is all that makes its link good: deleted, replaced by
 //! another one or accepted, it takes the link with it.
 
-use keyraft_model::{DurationMs, Invitation, InvitationId, Organization, OrganizationId, User, UserId, text};
+use keyraft_model::{
+    DurationMs, Invitation, InvitationId, Operation, Organization, OrganizationId, ResourceType, User,
+    UserId, text,
+};
 use keyraft_store::{
     Versioned,
     invitations::{self, InvitationQuery},
     organizations, users,
 };
+use serde_json::json;
 
 use super::{WHAT, join};
 use crate::{
-    Core, Error, RealmView, overlay::invalid, read::is_nobodys, roles::taken, user_profile::is_email,
+    Core, Error, RealmView,
+    action_tokens::ActionToken,
+    actor::{Actor, Permission, Resource},
+    audit::Audit,
+    emails::{ACCOUNT, EmailContent, EmailContext, EmailLink, action_url, issuer_of},
+    mail::MailError,
+    overlay::invalid,
+    read::is_nobodys,
+    roles::taken,
+    user_profile::is_email,
 };
 
 /// What is not there, or stands in the way.
 const INVITATION: &str = "invitation";
 
-/// An invitation that is not kept yet, and the user who has its address, if there is one.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Asking {
-    /// The invitation.
-    pub invitation: Invitation,
-    /// Whom it asks, where he is known.
-    pub user: Option<User>,
+/// The input for inviting an email address.
+#[derive(Clone, Debug, Default)]
+pub struct InvitationInput {
+    /// The email address, which is required.
+    pub email: Option<String>,
+    /// The first name. Names are used only if both are given and no user has the address.
+    pub first_name: Option<String>,
+    /// The last name.
+    pub last_name: Option<String>,
+}
+
+/// An invitation that is not stored yet.
+struct Asking {
+    invitation: Invitation,
+    /// The user who has the email address.
+    user: Option<User>,
+}
+
+/// The operation that sends an invitation.
+enum Origin<'a> {
+    Address,
+    User,
+    /// It replaces the invitation with this id.
+    Resend(&'a InvitationId),
 }
 
 impl Core {
-    /// Makes an invitation for an address. Whoever has it is called by his own names, anybody else by those that are
-    /// given, if both are. `former`: the invitation whose place it takes.
+    /// Emails an invitation to an address and stores it. A failed delivery is the inner error, and stores nothing.
     ///
     /// # Errors
-    /// [`Error::Invalid`] with Keycloak's sentence; [`Error::Conflict`] when the address is invited (`pending
-    /// invitation`), was invited some time ago (`invitation`), or is a member's (`invited member`).
+    /// [`Error::Denied`]; [`Error::Invalid`], also for a disabled organization; [`Error::Conflict`] if the address has a
+    /// `pending invitation` or an expired `invitation`, or belongs to an `invited member`.
     pub async fn invite(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        input: &InvitationInput,
+        context: &dyn EmailContext,
+    ) -> Result<Result<(), MailError>, Error> {
+        require_inviter(actor, view, organization)?;
+        let names = (input.first_name.as_deref(), input.last_name.as_deref());
+        let email = input.email.as_deref().unwrap_or_default();
+        let asking = self.invitation_for(view, organization, email, names, None).await?;
+        self.send_invitation(actor, view, organization, (asking, Origin::Address), context).await
+    }
+
+    /// Like [`Self::invite`], for an existing user.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a blank `id`, an unknown user or one without an email address; [`Error::Conflict`]
+    /// (`invitation`); [`Error::Denied`], also for an unknown user if the caller may not query users.
+    pub async fn invite_user(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        id: &UserId,
+        context: &dyn EmailContext,
+    ) -> Result<Result<(), MailError>, Error> {
+        require_inviter(actor, view, organization)?;
+        if id.as_str().trim().is_empty() {
+            return Err(invalid("id", "To invite a member you need to provide the user id"));
+        }
+        let Some(record) = self.user(view, id).await? else {
+            actor.require(view, Permission::QueryUsers, Resource::Realm)?;
+            return Err(invalid("user", "User does not exist"));
+        };
+        let email = record.user.email.clone().filter(|email| !email.trim().is_empty());
+        let email = email.ok_or_else(|| invalid("email", "User does not have an email address"))?;
+        let known = invitations::find_by_email(&self.store, &view.realm.id, &organization.id, &email).await?;
+        if known.is_some() {
+            return Err(Error::Conflict { what: INVITATION, name: email });
+        }
+        let user = Some(record.user.clone());
+        let asking = self.asking(view, organization, text::lower(&email), (None, None), user).await?;
+        self.send_invitation(actor, view, organization, (asking, Origin::User), context).await
+    }
+
+    /// Replaces an invitation by a new one. The link of the old one stops working.
+    ///
+    /// # Errors
+    /// As [`Self::invite`]; [`Error::NotFound`] (`invitation`).
+    pub async fn resend_invitation(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        id: &InvitationId,
+        context: &dyn EmailContext,
+    ) -> Result<Result<(), MailError>, Error> {
+        require_inviter(actor, view, organization)?;
+        let former = self.find_invitation(actor, view, &organization.id, id).await?;
+        let names = (former.first_name.as_deref(), former.last_name.as_deref());
+        let asking = self.invitation_for(view, organization, &former.email, names, Some(id)).await?;
+        self.send_invitation(actor, view, organization, (asking, Origin::Resend(id)), context).await
+    }
+
+    /// Validates an email address and builds its invitation. `former` is the invitation that it replaces.
+    async fn invitation_for(
         &self,
         view: &RealmView,
         organization: &Organization,
@@ -70,25 +166,6 @@ impl Core {
         self.asking(view, organization, email, names, user).await
     }
 
-    /// Makes an invitation for a user.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`] when he has no address; [`Error::Conflict`] (`invitation`) when there is one for it.
-    pub async fn invite_user(
-        &self,
-        view: &RealmView,
-        organization: &Organization,
-        user: &User,
-    ) -> Result<Asking, Error> {
-        let email = user.email.clone().filter(|email| !email.trim().is_empty());
-        let email = email.ok_or_else(|| invalid("email", "User does not have an email address"))?;
-        let known = invitations::find_by_email(&self.store, &view.realm.id, &organization.id, &email).await?;
-        if known.is_some() {
-            return Err(Error::Conflict { what: INVITATION, name: email });
-        }
-        self.asking(view, organization, text::lower(&email), (None, None), Some(user.clone())).await
-    }
-
     async fn asking(
         &self,
         view: &RealmView,
@@ -114,19 +191,52 @@ impl Core {
         Ok(Asking { invitation, user })
     }
 
-    /// Keeps an invitation, in the place of another one where `former` names it: that one's link is void from now on.
-    ///
-    /// # Errors
-    /// [`Error::Conflict`] (`invitation`) when the address was invited meanwhile; [`Error::NotFound`].
-    pub async fn keep_invitation(
+    /// Emails an invitation, and stores it once the SMTP server has accepted the email.
+    async fn send_invitation(
         &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        (Asking { invitation, user }, origin): (Asking, Origin<'_>),
+        context: &dyn EmailContext,
+    ) -> Result<Result<(), MailError>, Error> {
+        let issuer = issuer_of(actor)?;
+        let account = format!("{issuer}/account/");
+        let target = organization.redirect_url.as_deref().filter(|url| !url.is_empty()).unwrap_or(&account);
+        let token = ActionToken::invitation(issuer, &invitation, user.as_ref(), ACCOUNT, target);
+        let key = token.sign(self, view).await?;
+        let href = if user.is_some() {
+            action_url(issuer, &key)
+        } else {
+            let registrations = format!("{issuer}/protocol/openid-connect/registrations");
+            format!("{registrations}?response_type=code&client_id={ACCOUNT}&token={key}")
+        };
+        let link = EmailLink { href: &href, lifespan: invitation.expires.since(invitation.sent) };
+        let content = EmailContent::Invitation(link, organization);
+        let message = context.render(&invitation.email, &user.unwrap_or_default(), content);
+        if let Err(error) = self.send_mail(view, context.base_url(), &message).await {
+            return Ok(Err(error));
+        }
+        let (subpath, former) = match origin {
+            Origin::Address => ("members/invite-user".to_owned(), None),
+            Origin::User => ("members/invite-existing-user".to_owned(), None),
+            Origin::Resend(former) => (format!("invitations/{former}/resend"), Some(former)),
+        };
+        let audit = audit_invitation(actor, view, Operation::Action, &invitation, &subpath);
+        self.keep_invitation(&audit, view, &invitation, former).await.map(Ok)
+    }
+
+    /// Stores an invitation, and deletes the one that it replaces.
+    async fn keep_invitation(
+        &self,
+        audit: &Audit,
         view: &RealmView,
         invitation: &Invitation,
         former: Option<&InvitationId>,
     ) -> Result<(), Error> {
         let (realm, organization) = (&view.realm.id, &invitation.organization);
         let written = self
-            .write(async |tx| {
+            .write_audited(audit, async |tx| {
                 organizations::find(&tx, realm, organization).await?.ok_or(Error::NotFound(WHAT))?;
                 if let Some(former) = former
                     && !invitations::delete(&tx, realm, organization, former).await?
@@ -151,28 +261,56 @@ impl Core {
         Ok(invitations::find(&self.store, &view.realm.id, id).await?)
     }
 
-    /// A page of the invitations to an organization, by id.
+    /// Reads an invitation to one organization.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// [`Error::Denied`]; [`Error::NotFound`], also for an invitation to another organization.
+    pub async fn find_invitation(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &OrganizationId,
+        id: &InvitationId,
+    ) -> Result<Invitation, Error> {
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(organization))?;
+        let found = self.invitation(view, id).await?;
+        found.filter(|found| found.organization == *organization).ok_or(Error::NotFound(INVITATION))
+    }
+
+    /// Lists a page of an organization's invitations, by id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_invitations(
         &self,
+        actor: &Actor,
         view: &RealmView,
         id: &OrganizationId,
         query: &InvitationQuery,
         (first, max): (i64, Option<i64>),
     ) -> Result<Vec<Invitation>, Error> {
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(id))?;
         let page = (first, max.unwrap_or(i64::MAX));
         Ok(invitations::list(&self.store, &view.realm.id, id, query, page).await?)
     }
 
-    /// Takes an invitation back.
+    /// Deletes an invitation. Its link stops working.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn delete_invitation(&self, view: &RealmView, invitation: &Invitation) -> Result<(), Error> {
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn delete_invitation(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        invitation: &Invitation,
+    ) -> Result<(), Error> {
         let (realm, organization, id) = (&view.realm.id, &invitation.organization, &invitation.id);
-        let deleted = self.write(async |tx| invitations::delete(&tx, realm, organization, id).await).await?;
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(organization))?;
+        let audit =
+            audit_invitation(actor, view, Operation::Delete, invitation, &format!("invitations/{id}"));
+        let deleted = self
+            .write_audited(&audit, async |tx| invitations::delete(&tx, realm, organization, id).await)
+            .await?;
         if deleted { Ok(()) } else { Err(Error::NotFound(INVITATION)) }
     }
 
@@ -199,4 +337,31 @@ impl Core {
         })
         .await
     }
+}
+
+/// Checks that the caller may invite, and that the organization accepts new members.
+fn require_inviter(actor: &Actor, view: &RealmView, organization: &Organization) -> Result<(), Error> {
+    actor.require(view, Permission::ManageOrganizations, Resource::Organization(&organization.id))?;
+    if organization.enabled { Ok(()) } else { Err(invalid("organization", "Organization is disabled")) }
+}
+
+/// Describes a change to an invitation. As in Keycloak, the recorded times are 0.
+fn audit_invitation(
+    actor: &Actor,
+    view: &RealmView,
+    operation: Operation,
+    invitation: &Invitation,
+    subpath: &str,
+) -> Audit {
+    let Invitation { id, organization, email, .. } = invitation;
+    let recorded =
+        || json!({"id": id, "organizationId": organization, "email": email, "sentDate": 0, "expiresAt": 0});
+    actor
+        .audit(
+            view,
+            operation,
+            ResourceType::OrganizationMembership,
+            format_args!("organizations/{organization}/{subpath}"),
+        )
+        .representation("OrganizationInvitationRepresentation", recorded)
 }

@@ -1,25 +1,39 @@
 //! Keeping a realm's user profile: a component, once it was changed.
 
-use keyraft_model::{Component, ComponentId, Rest, component::USER_PROFILE_PROVIDER};
+use keyraft_model::{Component, ComponentId, Operation, ResourceType, component::USER_PROFILE_PROVIDER};
 use keyraft_store::components;
 
-use super::UserProfile;
-use crate::{Core, Error, RealmView, overlay::invalid};
+use super::{UserProfile, input::UserProfileInput};
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    input::Input,
+    overlay::invalid,
+};
 
 pub(super) const CONFIG: &str = "kc.user.profile.config";
 
 impl Core {
-    /// Replaces a realm's user profile by a `UPConfig` and returns it as it is stored.
+    /// Replaces a realm's user profile, and returns it as it is stored.
     ///
     /// # Errors
-    /// [`Error::Invalid`] with Keycloak's sentences in brackets.
-    pub async fn set_user_profile(&self, realm: &RealmView, given: &Rest) -> Result<UserProfile, Error> {
+    /// [`Error::Denied`]; [`Error::Invalid`] with Keycloak's messages in brackets.
+    pub async fn set_user_profile(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserProfileInput,
+    ) -> Result<UserProfile, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         let scopes: Vec<&str> = realm.scopes.values().map(|scope| scope.name.as_str()).collect();
-        let profile = UserProfile::parse(given, &scopes).map_err(|sentence| invalid("profile", sentence))?;
+        let profile = UserProfile::parse(&input.to_object(), &scopes)
+            .map_err(|sentence| invalid("profile", sentence))?;
         let text = serde_json::to_string(&profile)
             .map_err(|error| Error::Internal(format!("a profile does not serialise: {error}")))?;
         let (of, text) = (&realm.realm.id, &text);
-        self.write(async |tx| {
+        let audit =
+            actor.audit(realm, Operation::Update, ResourceType::UserProfile, "users/profile").input(input);
+        self.write_audited(&audit, async |tx| {
             let listed = components::list(&tx, of).await?;
             let stored =
                 listed.into_iter().find(|stored| stored.value.provider_type == USER_PROFILE_PROVIDER);

@@ -5,23 +5,28 @@ use keyraft_store::users;
 
 use super::names;
 use crate::{
-    Core, Error, RealmView, federation,
+    Core, Error, RealmView,
+    actor::Actor,
+    federation,
     user_profile::{self, Change, Editor, Fault},
 };
 
 impl Core {
-    /// Changes a person's profile for himself. `given` says what his attributes shall be, from what they are: it may be
-    /// asked more than once. An address that is new is not confirmed.
+    /// Updates the caller's own profile. `given` maps the stored attributes to the new ones, and may be called more than
+    /// once. A changed email address is no longer verified.
     ///
     /// # Errors
-    /// [`Error::Profile`], also for any change to a user of a read-only federation provider; [`Error::Conflict`] (`email`, `username`); [`Error::NotFound`].
+    /// [`Error::Denied`]; [`Error::Profile`], also for any change to a user of a read-only federation provider;
+    /// [`Error::Conflict`] (`email`, `username`); [`Error::NotFound`].
     pub async fn update_own_profile(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         user: &UserId,
         scopes: &[String],
         given: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
     ) -> Result<(), Error> {
+        actor.require_self(realm, user)?;
         let (of, settings, given) = (&realm.realm.id, &realm.realm, &given);
         self.write(async |tx| {
             let mut found = users::find(&tx, of, user).await?.ok_or(Error::NotFound("user"))?;

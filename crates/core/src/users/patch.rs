@@ -1,11 +1,13 @@
 //! Applies a JSON Merge Patch to a user.
 
-use keyraft_model::{Rest, User};
+use keyraft_model::{Operation, Rest, User};
 use serde_json::{Value, json};
 
+use super::{UserInput, UserPatch, may_have_credentials};
 use crate::{
     Core, Error, RealmView, UserRecord,
-    actor::Actor,
+    actor::{Actor, Permission, Resource},
+    input::Input,
     merge_patch::{fields, merge, removed, require_kept},
     user_profile::{self, ROOT},
 };
@@ -17,19 +19,24 @@ impl Core {
     /// As [`Core::update_user`].
     pub async fn patch_user(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         record: &UserRecord,
-        patch: &Rest,
-        actor: &Actor,
-        ip: &str,
+        UserPatch(patch): &UserPatch,
     ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::User(&record.user.id))?;
+        if patch.get("credentials").and_then(Value::as_array).is_some_and(|new| !new.is_empty()) {
+            may_have_credentials(&record.user)?;
+        }
         require_kept(patch, "username")?;
-        self.update_user_with(realm, record, &|stored| as_update(stored, patch), actor, ip).await
+        let audit =
+            actor.audit_user(realm, Operation::Update, &record.user.id, "").patch(UserInput::CLASS, patch);
+        self.update_user_with(actor, &audit, realm, record, &|stored| as_update(stored, patch)).await
     }
 }
 
-/// The representation whose update has the effect of the patch.
-fn as_update(stored: &User, patch: &Rest) -> Result<Rest, Error> {
+/// The input whose update has the effect of the patch.
+fn as_update(stored: &User, patch: &Rest) -> Result<UserInput, Error> {
     let mut update = patch.clone();
     update.retain(|_, value| !value.is_null());
     for name in removed(patch) {
@@ -50,5 +57,5 @@ fn as_update(stored: &User, patch: &Rest) -> Result<Rest, Error> {
         }
         update.insert("attributes".to_owned(), profile.into());
     }
-    Ok(update)
+    UserInput::from_object(update)
 }

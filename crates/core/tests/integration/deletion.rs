@@ -60,7 +60,7 @@ async fn large_role_group_and_organization_are_deleted_with_one_event() {
 
         core.delete_role(&realm, role, &by).await.expect("deletes");
         core.delete_group(&audited, &realm, group).await.expect("deletes");
-        core.delete_organization(&realm, &"org".into(), &by).await.expect("deletes");
+        core.delete_organization(&by, &realm, &"org".into()).await.expect("deletes");
 
         let db = &core.store;
         let now = core.realm("lab").await.expect("reads").expect("is there");

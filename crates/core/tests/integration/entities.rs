@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use keyraft_cluster::Cluster;
-use keyraft_core::{Core, Error};
+use keyraft_core::{Core, Error, actor::Actor};
 use keyraft_crypto::password::{self, HashParameters};
 use keyraft_model::{Credential, User, UserId};
 use keyraft_store::{Db, changes, clients, realms, users};
@@ -89,7 +89,7 @@ async fn a_name_and_a_credential_that_one_node_gives_on_count_at_the_other_at_on
         here.change_user(&realm, &bob, |user| user.username = "alice".to_owned()).await.expect("renames");
         assert_eq!((who("alice").await, who("bob").await), (Some(bob), None));
 
-        here.delete_credential(&realm, &alice, &password.id).await.expect("deletes");
+        here.delete_credential(&Actor::system(), &realm, &alice, &password.id).await.expect("deletes");
         assert_eq!(there.credentials(lab, &alice).await.expect("reads"), []);
         there.store.close().await;
         stop(here).await;

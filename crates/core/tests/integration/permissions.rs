@@ -3,6 +3,7 @@
 mod clients;
 mod flows;
 mod groups;
+mod organizations;
 mod realms;
 mod users;
 

@@ -17,6 +17,10 @@ fn object(value: &Value) -> Rest {
     value.as_object().expect("an object").clone()
 }
 
+fn user_input(value: &Value) -> keyraft_core::users::UserInput {
+    serde_json::from_value(value.clone()).expect("a user")
+}
+
 async fn each_database(test: impl AsyncFn(&Core)) {
     let folder = Folder::new();
     for place in Place::each(&folder) {
@@ -41,11 +45,11 @@ async fn a_switch_brings_no_old_address_back() {
             let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
             let (address, enabled) = (format!("alice{round}@lab.test"), round % 2 == 0);
             let (renamed, switched) =
-                (object(&json!({"email": address})), object(&json!({"enabled": enabled})));
+                (user_input(&json!({"email": address})), user_input(&json!({"enabled": enabled})));
 
             let (first, second) = tokio::join!(
-                core.update_user(&realm, &seen, &renamed, &by, "::1"),
-                core.update_user(&realm, &seen, &switched, &by, "::1"),
+                core.update_user(&by, &realm, &seen, &renamed),
+                core.update_user(&by, &realm, &seen, &switched),
             );
 
             first.expect("changes");
@@ -65,7 +69,8 @@ async fn a_person_keeps_what_he_did_not_type() {
         for round in 0..ROUNDS {
             let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
             let (address, name) = (format!("alice{round}@lab.test"), format!("Alice {round}"));
-            let renamed = object(&json!({"email": address, "lastName": "Liddell"}));
+            let renamed = user_input(&json!({"email": address, "lastName": "Liddell"}));
+            let owner = Actor::user(&realm.realm.id, &id);
             let typed = |stored: &keyraft_model::MultiAttributes| {
                 let mut given = stored.clone();
                 given.insert("firstName".into(), vec![name.clone()]);
@@ -76,8 +81,8 @@ async fn a_person_keeps_what_he_did_not_type() {
             };
 
             let (first, second) = tokio::join!(
-                core.update_user(&realm, &seen, &renamed, &by, "::1"),
-                core.update_own_profile(&realm, &id, &[], typed),
+                core.update_user(&by, &realm, &seen, &renamed),
+                core.update_own_profile(&owner, &realm, &id, &[], typed),
             );
 
             first.expect("changes");

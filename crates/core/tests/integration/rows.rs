@@ -130,7 +130,7 @@ async fn all_disks_lost_and_the_sessions_are_back_but_no_code_is() {
         let fenced = sign_in(&core, "bob", Some(code(2))).await;
         assert!(matches!(redeem(&core, &kept.sid, 1).await, Redemption::Redeemed { .. }));
         core.sessions.end(&ended.sid, Kind::Online).await.expect("ends");
-        core.sessions.end_of_user(&lab(), &"bob".into()).await.expect("ends");
+        core.sessions.end_of_user(&lab(), &"bob".into(), None).await.expect("ends");
         within(Duration::from_secs(5), "all is flushed", async || is_flushed(&core).await).await;
         stop(core).await;
         std::fs::remove_dir_all(home.join("cluster")).expect("the disk is lost");
@@ -285,7 +285,7 @@ async fn a_row_that_the_database_refuses_holds_up_no_other() {
     sign_in(&core, "a\0", None).await;
     let ended = sign_in(&core, "b\0", None).await;
     core.sessions.end(&ended.sid, Kind::Online).await.expect("ends");
-    core.sessions.end_of_user(&lab(), &"c\0".into()).await.expect("ends");
+    core.sessions.end_of_user(&lab(), &"c\0".into(), None).await.expect("ends");
     let only_they_wait = async || {
         let view = core.sessions.view().await.expect("views");
         view.dirty_count() == 3 && !view.loads_held()

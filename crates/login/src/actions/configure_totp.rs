@@ -98,7 +98,8 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
     journey.core().add_credential(&realm, &user.user.id, &credential).await?;
     let replaced = journey.credentials.iter().flatten().filter(|held| held.kind == "otp");
     for old in replaced.filter(|_| journey.completion.replaces_otp) {
-        journey.core().delete_credential(&realm, &user.user.id, &old.id).await?;
+        let owner = keyraft_core::actor::Actor::user(&realm.realm.id, &user.user.id);
+        journey.core().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;
     }
     journey.credential_event("UPDATE_TOTP", None, &TOLD);
     if form.has("logout-sessions") {

@@ -45,7 +45,9 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
         return Ok(Done::Stale);
     }
     let scopes = journey.scope_names();
-    let faults = match journey.core().update_own_profile(&realm, &user.user.id, &scopes, given).await {
+    let owner = keyraft_core::actor::Actor::user(&realm.realm.id, &user.user.id);
+    let faults = match journey.core().update_own_profile(&owner, &realm, &user.user.id, &scopes, given).await
+    {
         Ok(()) => {
             let changes = user_profile::changes(&user_profile::values_of(&user.user), &shown);
             let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));

@@ -18,10 +18,9 @@ pub(super) async fn replace(tx: &Tx, realm: &RealmId, user: &User, is_new: bool)
     if !is_new {
         tx.exec(DELETE, args![realm.as_str(), user.id.as_str()]).await?;
     }
-    let links = user.rest.get("federatedIdentities").and_then(|links| links.as_array());
-    for link in links.into_iter().flatten() {
-        let text = |name: &str| link[name].as_str().unwrap_or_default();
-        let (alias, subject) = (text("identityProvider"), text("userId"));
+    for identity in user.federated_identities() {
+        let (alias, subject) =
+            (identity.identity_provider.as_str(), identity.user_id.as_deref().unwrap_or_default());
         if !alias.is_empty() {
             tx.exec(INSERT, args![realm.as_str(), user.id.as_str(), alias, subject]).await?;
         }

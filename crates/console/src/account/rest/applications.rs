@@ -7,7 +7,6 @@ use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::{ClientView, Error};
 use keyraft_model::{Client, ClientUuid, Consent, ScopeId};
-use keyraft_oidc::backchannel;
 use serde_json::{Map, Value, json};
 
 use super::{Call, MANAGES_CONSENT, READS_APPLICATIONS, READS_CONSENT, Refusal, Reply};
@@ -18,13 +17,13 @@ use crate::account::ALL_KINDS;
 pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     call.require(READS_APPLICATIONS)?;
     let (realm, user) = (&call.bearer.realm.realm.id, &call.bearer.user.user.id);
-    let sessions = call.core.sessions.of_user(realm, user, ALL_KINDS).await?;
+    let sessions = call.core.list_user_sessions(&call.actor, &call.bearer.realm, user, ALL_KINDS).await?;
     let of_kind = |kind| -> BTreeSet<ClientUuid> {
         let sessions = sessions.iter().filter(|session| session.kind == kind);
         sessions.flat_map(|session| session.clients.keys().cloned()).collect()
     };
     let (online, offline) = (of_kind(Kind::Online), of_kind(Kind::Offline));
-    let given = call.core.list_consents(realm, user).await?;
+    let given = call.core.list_consents(&call.actor, &call.bearer.realm, user).await?;
     let consented = given.iter().map(|consent| consent.client.clone());
     let mut all: BTreeSet<ClientUuid> = consented.chain(online.iter().chain(&offline).cloned()).collect();
     all.extend(call.core.always_shown_clients(realm).await?.into_iter().map(|client| client.id));
@@ -119,26 +118,19 @@ pub(super) async fn grant(call: &Call, client_id: &str) -> Result<Reply, Refusal
     };
     let given: Value = serde_json::from_slice(&call.ask.body).map_err(|_| broken())?;
     let listed = given.get("grantedScopes").and_then(Value::as_array).ok_or_else(broken)?;
-    let mut scopes = Vec::new();
-    for scope in listed {
-        let id = ScopeId::from(scope.get("id").and_then(Value::as_str).unwrap_or_default());
-        let settings = &client.client;
-        let is_its_own =
-            settings.default_client_scopes.contains(&id) || settings.optional_client_scopes.contains(&id);
-        if !is_its_own || !call.bearer.realm.scopes.contains_key(&id) {
-            let sentence = format!("Scope id {id} does not exist for client {client_id}.");
-            return Err(Refusal::Body(StatusCode::BAD_REQUEST, json!({ "errorMessage": sentence })));
-        }
-        scopes.push(id);
-    }
+    let id_of = |scope: &Value| ScopeId::from(scope.get("id").and_then(Value::as_str).unwrap_or_default());
+    let scopes: Vec<_> = listed.iter().map(id_of).collect();
     let (realm, user) = (&call.bearer.realm.realm.id, &call.bearer.user.user.id);
-    let now = call.core.sessions.view().await?.now();
-    let before = call.core.consent(realm, user, &client.client.id).await?;
-    let kind = if before.is_some() { "UPDATE_CONSENT" } else { "GRANT_CONSENT" };
-    if before.is_some_and(|before| before.scopes.iter().any(|scope| !scopes.contains(scope))) {
-        call.core.revoke_consent(realm, user, &client.client.id).await?;
-    }
-    call.core.give_consent(realm, user, &client.client.id, &scopes, now).await?;
+    let kind =
+        match call.core.set_own_consent(&call.actor, &call.bearer.realm, user, &client.client, &scopes).await
+        {
+            Ok(true) => "UPDATE_CONSENT",
+            Ok(false) => "GRANT_CONSENT",
+            Err(Error::Invalid { field, rule }) if field == "grantedScopes" => {
+                return Err(Refusal::Body(StatusCode::BAD_REQUEST, json!({ "errorMessage": rule })));
+            }
+            Err(error) => return Err(error.into()),
+        };
     let names: Vec<_> = call.bearer.realm.scopes_of(&scopes).map(|scope| scope.name.as_str()).collect();
     call.event(kind, &[("granted_client", client_id), ("scope", &names.join(" "))]);
     let consent = call.core.consent(realm, user, &client.client.id).await?;
@@ -150,10 +142,8 @@ pub(super) async fn grant(call: &Call, client_id: &str) -> Result<Reply, Refusal
 pub(super) async fn revoke(call: &Call, client_id: &str) -> Result<Reply, Refusal> {
     call.require(MANAGES_CONSENT)?;
     let client = named(call, client_id).await?;
-    let (realm, user) = (&call.bearer.realm.realm.id, &call.bearer.user.user.id);
-    call.core.revoke_consent(realm, user, &client.client.id).await?;
-    Box::pin(backchannel::end_client_at_user(&call.core, (&call.bearer.realm, &call.issuer), user, &client))
-        .await?;
+    let (realm, user) = (&call.bearer.realm, &call.bearer.user.user.id);
+    Box::pin(call.core.revoke_consent(&call.actor, realm, user, &client.client)).await?;
     call.event("REVOKE_GRANT", &[("revoked_client", client_id)]);
     Ok(Reply::UncachedNothing)
 }

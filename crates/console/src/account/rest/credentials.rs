@@ -52,7 +52,7 @@ pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     call.require(READS_PROFILE)?;
     let wanted = call.ask.query.filled("type");
     let with_own = call.ask.query.get("user-credentials") != Some("false");
-    let held = held(call).await?;
+    let held = call.core.list_credentials(&call.actor, &call.bearer.realm, &call.bearer.user.user.id).await?;
     let kinds = KINDS.iter().filter(|kind| wanted.is_none_or(|wanted| wanted == kind.name));
     let shown = kinds.map(|kind| {
         let mut shown = Map::new();
@@ -106,7 +106,10 @@ pub(super) async fn label(call: &Call, id: &str) -> Result<Reply, Refusal> {
     let text = || Refusal::Plain(StatusCode::BAD_REQUEST, "The label is not text".to_owned());
     let label: String = serde_json::from_slice(&call.ask.body).map_err(|_| text())?;
     let user = &call.bearer.user.user.id;
-    let named = call.core.label_credential(&call.bearer.realm, user, &CredentialId::from(id), &label).await;
+    let named = call
+        .core
+        .label_credential(&call.actor, &call.bearer.realm, user, &CredentialId::from(id), &label)
+        .await;
     match named {
         Ok(()) => Ok(Reply::Nothing),
         Err(Error::NotFound(_)) => Err(missing()),
@@ -120,7 +123,7 @@ pub(super) async fn label(call: &Call, id: &str) -> Result<Reply, Refusal> {
 /// `DELETE /credentials/{id}`: a second factor; a password is only ever replaced.
 pub(super) async fn remove(call: &Call, id: &str) -> Result<Reply, Refusal> {
     call.require(MANAGES)?;
-    let held = held(call).await?;
+    let held = call.core.credentials(&call.bearer.realm.realm.id, &call.bearer.user.user.id).await?;
     let found = held.into_iter().find(|credential| credential.id.as_str() == id).ok_or_else(missing)?;
     if !KINDS.iter().any(|kind| kind.name == found.kind && kind.removable) {
         let sentence = "Credential type cannot be removed".to_owned();
@@ -131,7 +134,9 @@ pub(super) async fn remove(call: &Call, id: &str) -> Result<Reply, Refusal> {
             format!("Insufficient level of authentication for removing credential of type '{}'.", found.kind);
         return Err(Refusal::Plain(StatusCode::FORBIDDEN, sentence));
     }
-    call.core.delete_credential(&call.bearer.realm, &call.bearer.user.user.id, &found.id).await?;
+    call.core
+        .delete_credential(&call.actor, &call.bearer.realm, &call.bearer.user.user.id, &found.id)
+        .await?;
     let mut told = vec![("credential_type", found.kind.as_str()), ("selected_credential_id", id)];
     told.extend(found.user_label.as_deref().map(|label| ("credential_user_label", label)));
     if found.kind == "otp" {
@@ -154,10 +159,6 @@ async fn is_level_enough(call: &Call, kind: &str) -> Result<bool, Error> {
     let mut bound = flows.find_by_alias(&realm.realm.browser_flow).into_iter().chain(own);
     let time_to_act = realm.realm.access_code_lifespan_user_action;
     Ok(bound.all(|flow| levels::may_remove(flows, &flow.alias, kind, &ages, time_to_act)))
-}
-
-async fn held(call: &Call) -> Result<Vec<Credential>, Error> {
-    call.core.counted_credentials(&call.bearer.realm.realm.id, &call.bearer.user.user.id).await
 }
 
 fn missing() -> Refusal {

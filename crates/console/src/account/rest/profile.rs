@@ -116,7 +116,7 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
     }
     // Again over what is stored by then: what came meanwhile and is not named here stays.
     let over = |stored: &MultiAttributes| typed(given, stored);
-    match call.core.update_own_profile(realm, &user.id, &call.bearer.scopes, over).await {
+    match call.core.update_own_profile(&call.actor, realm, &user.id, &call.bearer.scopes, over).await {
         Ok(()) => {}
         Err(Error::Profile(faults)) => {
             return Err(Refusal::Body(StatusCode::BAD_REQUEST, told(profile, &as_told_to_owner(faults))));

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{Error, limits};
 use keyraft_model::{Event, Realm, UnixMs};
-use keyraft_oidc::backchannel;
 use keyraft_web::device;
 use serde_json::{Map, Value};
 
@@ -88,16 +87,12 @@ pub(super) async fn end(call: &Call, sid: &str) -> Result<Reply, Refusal> {
 }
 
 async fn held(call: &Call, kinds: &[Kind]) -> Result<Vec<Arc<UserSession>>, Error> {
-    let (realm, user) = (&call.bearer.realm.realm.id, &call.bearer.user.user.id);
-    call.core.sessions.of_user(realm, user, kinds).await
+    call.core.list_user_sessions(&call.actor, &call.bearer.realm, &call.bearer.user.user.id, kinds).await
 }
 
 async fn end_chosen(call: &Call, chosen: impl Fn(&UserSession) -> bool) -> Result<(), Error> {
-    let mut held = held(call, ALL_KINDS).await?;
-    held.retain(|session| chosen(session));
-    let which: Vec<_> = held.iter().map(|session| (session.sid.clone(), session.kind)).collect();
-    let realm = (&*call.bearer.realm, call.issuer.as_str());
-    let ended = Box::pin(backchannel::end_several(&call.core, realm, &which)).await?;
+    let (realm, user) = (&call.bearer.realm, &call.bearer.user.user.id);
+    let ended = Box::pin(call.core.end_own_sessions(&call.actor, realm, user, chosen)).await?;
     let now = call.core.sessions.view().await?.now();
     for session in ended {
         call.core.events.emit(&Event {

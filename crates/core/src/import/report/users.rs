@@ -82,7 +82,7 @@ impl Tally {
         for alias in user.required_actions.iter().filter(|alias| Action::parse(alias).is_none()) {
             add(&mut self.actions, alias);
         }
-        for name in user.rest.keys().filter(|name| *name != "federatedIdentities") {
+        for name in user.rest.keys().filter(|name| *name != keyraft_model::FederatedIdentity::FIELD) {
             add(&mut self.unknown, name);
         }
     }

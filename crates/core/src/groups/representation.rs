@@ -1,47 +1,51 @@
-//! Groups.
+//! Builds Keycloak's `GroupRepresentation`, for the admin API and for admin events.
 
 use std::collections::HashMap;
 
-use keyraft_core::{
-    RealmView,
-    actor::{Actor, Permission},
-};
 use keyraft_model::{ClientUuid, Group};
 use serde_json::{Map, Value, json};
 
-use super::{Members, put, put_some};
+use crate::{
+    RealmView,
+    actor::{Actor, Permission},
+};
 
 /// How much of a group is shown.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct GroupShape<'a> {
+pub struct GroupShape<'a> {
     /// Attributes and roles too; `client_id`s of the clients whose roles groups hold.
-    pub(crate) full: Option<&'a HashMap<ClientUuid, String>>,
+    pub full: Option<&'a HashMap<ClientUuid, String>>,
     /// How many groups stand in it.
-    pub(crate) counted: bool,
+    pub counted: bool,
     /// What the caller may do with it.
-    pub(crate) access: Option<&'a Actor>,
+    pub access: Option<&'a Actor>,
 }
 
 /// A group as Keycloak's `GroupRepresentation`, with the given groups in it.
-pub(crate) fn group(realm: &RealmView, group: &Group, shape: GroupShape<'_>, inner: Vec<Value>) -> Value {
-    let (tree, mut shown) = (realm.tree_of(&group.id), Members::new());
-    put(&mut shown, "id", group.id.as_str());
-    put(&mut shown, "name", group.name.as_str());
-    put_some(&mut shown, "description", group.description.clone());
-    put(&mut shown, "path", tree.path(&group.id));
-    put_some(&mut shown, "parentId", group.parent.as_ref().map(keyraft_model::GroupId::as_str));
-    if shape.counted {
-        put(&mut shown, "subGroupCount", tree.children(Some(&group.id)).len());
+pub fn group(realm: &RealmView, group: &Group, shape: GroupShape<'_>, inner: Vec<Value>) -> Value {
+    let (tree, mut shown) = (realm.tree_of(&group.id), Map::new());
+    let mut put = |name: &str, value: Value| shown.insert(name.to_owned(), value);
+    put("id", group.id.as_str().into());
+    put("name", group.name.as_str().into());
+    if let Some(description) = &group.description {
+        put("description", json!(description));
     }
-    put(&mut shown, "subGroups", inner);
+    put("path", tree.path(&group.id).into());
+    if let Some(parent) = &group.parent {
+        put("parentId", json!(parent));
+    }
+    if shape.counted {
+        put("subGroupCount", tree.children(Some(&group.id)).len().into());
+    }
+    put("subGroups", inner.into());
     if let Some(client_ids) = shape.full {
-        put(&mut shown, "attributes", json!(group.attributes));
+        put("attributes", json!(group.attributes));
         let (realm_roles, client_roles) = role_names(realm, group, client_ids);
-        put(&mut shown, "realmRoles", realm_roles);
-        put(&mut shown, "clientRoles", client_roles);
+        put("realmRoles", realm_roles.into());
+        put("clientRoles", client_roles.into());
     }
     if let Some(by) = shape.access {
-        put(&mut shown, "access", access(by));
+        put("access", access(by));
     }
     shown.into()
 }

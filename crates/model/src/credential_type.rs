@@ -1,0 +1,14 @@
+//! The values of a credential's `type`. An imported credential can have any other value.
+
+/// The current password.
+pub const PASSWORD: &str = "password";
+/// An earlier password that the password policy remembers.
+pub const PASSWORD_HISTORY: &str = "password-history";
+/// A TOTP or HOTP secret.
+pub const OTP: &str = "otp";
+/// A WebAuthn key that is a second factor.
+pub const WEBAUTHN: &str = "webauthn";
+/// A passkey.
+pub const WEBAUTHN_PASSWORDLESS: &str = "webauthn-passwordless";
+/// A set of recovery codes.
+pub const RECOVERY_CODES: &str = "recovery-authn-codes";

@@ -1,0 +1,22 @@
+//! The keys of the user attributes that Keyraft reads or writes.
+
+/// The username, as a user profile attribute.
+pub const USERNAME: &str = "username";
+/// The email address, as a user profile attribute.
+pub const EMAIL: &str = "email";
+/// The first name, as a user profile attribute.
+pub const FIRST_NAME: &str = "firstName";
+/// The last name, as a user profile attribute.
+pub const LAST_NAME: &str = "lastName";
+/// The user's language tag.
+pub const LOCALE: &str = "locale";
+/// The phone number.
+pub const PHONE_NUMBER: &str = "phoneNumber";
+/// The reason why brute force detection disabled the user.
+pub const DISABLED_REASON: &str = "disabledReason";
+/// `true` for an administrator that was created at bootstrap.
+pub const TEMPORARY_ADMIN: &str = "is_temporary_admin";
+/// The time at which the user accepted the terms and conditions.
+pub const TERMS_ACCEPTED: &str = "terms_and_conditions";
+/// A new email address that is not verified yet.
+pub const PENDING_EMAIL: &str = "kc.email.pending";
