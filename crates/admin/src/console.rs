@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::actor::{Actor, AdminRole};
+use keyraft_model::user_attribute;
 use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply};
@@ -38,8 +39,8 @@ pub(crate) async fn whoami(cx: Context) -> Result<Reply, Error> {
         "userId": user.id.as_str(),
         "realm": own.realm.realm,
         "displayName": user.full_name().unwrap_or_else(|| user.username.clone()),
-        "locale": user.attribute("locale").unwrap_or("en"),
-        "temporary": user.attribute("is_temporary_admin") == Some("true"),
+        "locale": user.attribute(user_attribute::LOCALE).unwrap_or("en"),
+        "temporary": user.attribute(user_attribute::TEMPORARY_ADMIN) == Some("true"),
         "createRealm": actor.may_create_realms(),
         "realm_access": access,
     })))

@@ -6,6 +6,7 @@ use keyraft_core::{
     Error as CoreError,
     actor::{MASTER, Permission},
 };
+use keyraft_model::action_id;
 use serde_json::Value;
 
 pub(crate) use self::list::list;
@@ -66,10 +67,10 @@ pub(crate) async fn clear_caches(cx: Context) -> Result<Reply, Error> {
 
 /// Required actions by which a person registers a credential.
 const REGISTRATORS: [&str; 4] = [
-    "CONFIGURE_TOTP",
-    "webauthn-register",
-    "webauthn-register-passwordless",
-    "CONFIGURE_RECOVERY_AUTHN_CODES",
+    action_id::CONFIGURE_TOTP,
+    action_id::WEBAUTHN_REGISTER,
+    action_id::WEBAUTHN_REGISTER_PASSWORDLESS,
+    action_id::CONFIGURE_RECOVERY_CODES,
 ];
 
 /// `GET credential-registrators`.

@@ -10,14 +10,13 @@
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_crypto::{digest, encoding, jose, keys::Algorithm, random};
-use keyraft_model::{Credential, DurationMs, Invitation, OrganizationId, Realm, UnixMs, User, UserId};
+use keyraft_model::{
+    Credential, DurationMs, Invitation, OrganizationId, Realm, UnixMs, User, UserId,
+    action_id::UPDATE_PASSWORD, credential_type::PASSWORD,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Core, Error, RealmView,
-    passwords::{PASSWORD, UPDATE_PASSWORD},
-    sessions::predates_epoch,
-};
+use crate::{Core, Error, RealmView, sessions::predates_epoch};
 
 /// How much longer than its link the marker stays that it was used.
 const OUTLIVES_SECS: i64 = 86_400;

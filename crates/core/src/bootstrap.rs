@@ -3,7 +3,7 @@
 //! The first administrator is temporary, as in Keycloak: marked `is_temporary_admin`, to be replaced by real ones.
 
 use keyraft_crypto::{Secret, password::Hasher, random};
-use keyraft_model::{Client, RoleId, ScopeId, UnixMs, User, text::lower};
+use keyraft_model::{Client, RoleId, ScopeId, UnixMs, User, text::lower, user_attribute};
 use keyraft_store::{
     Db, Error as StoreError, RealmParts, RolesOf, clients, credentials, realm_parts, role_lists, users,
 };
@@ -14,9 +14,6 @@ use crate::{
     image::{ClientImage, RealmImage, UserImage},
     import::{self, Progress},
 };
-
-/// Marks what is meant to be replaced.
-const TEMPORARY: &str = "is_temporary_admin";
 
 /// Who may govern a server on which nobody may yet. Nothing is made of what has no secret.
 #[derive(Clone, Debug, Default)]
@@ -181,7 +178,7 @@ fn person(username: String, roles: &[RoleId], now: UnixMs) -> UserImage {
         created_timestamp: now.0,
         ..User::default()
     };
-    user.attributes.insert(TEMPORARY.into(), vec!["true".into()]);
+    user.attributes.insert(user_attribute::TEMPORARY_ADMIN.into(), vec!["true".into()]);
     UserImage { user, roles: roles.to_vec(), ..UserImage::default() }
 }
 
@@ -215,7 +212,7 @@ fn client(master: &RealmParts, client_id: &str, secret: &Secret) -> Client {
         optional_client_scopes: of(&master.optional_scopes),
         ..Client::default()
     };
-    for (name, value) in [(TEMPORARY, "true"), ("realm_client", "false")] {
+    for (name, value) in [(user_attribute::TEMPORARY_ADMIN, "true"), ("realm_client", "false")] {
         client.attributes.insert(name.into(), value.into());
     }
     client

@@ -18,7 +18,7 @@ use std::{
 };
 
 use keyraft_crypto::password::{Hash, HashParameters};
-use keyraft_model::{ClientUuid, Credential, RealmId, UserId};
+use keyraft_model::{ClientUuid, Credential, RealmId, UserId, credential_type};
 use keyraft_store::{Db, changes::Kind};
 use quick_cache::sync::Cache;
 
@@ -262,7 +262,10 @@ impl Caches {
         {
             return Ok(Arc::clone(kinds));
         }
-        let sample = match (keyraft_store::credentials::sample(db, realm, "password", 64).await, last) {
+        let sample = match (
+            keyraft_store::credentials::sample(db, realm, credential_type::PASSWORD, 64).await,
+            last,
+        ) {
             (Ok(sample), _) => sample,
             (Err(keyraft_store::Error::Unavailable { .. }), Some((_, kinds))) => return Ok(kinds),
             (Err(error), _) => return Err(error.into()),

@@ -4,7 +4,7 @@
 //! Moving one is not told to the log, so the counter in a cached credential may be of the past.
 
 use keyraft_crypto::otp::{Otp, OtpKind};
-use keyraft_model::{Credential, CredentialId, RealmId, UserId};
+use keyraft_model::{Credential, CredentialId, RealmId, UserId, credential_type};
 use keyraft_store::credentials;
 
 use crate::{Core, Error};
@@ -56,7 +56,7 @@ impl Core {
 
 fn counting(credential: &Credential) -> Option<Otp> {
     let otp = Otp::from_keycloak(&credential.credential_data, &credential.secret_data).ok()?;
-    (credential.kind == "otp" && otp.parameters().sub_type == OtpKind::Hotp).then_some(otp)
+    (credential.kind == credential_type::OTP && otp.parameters().sub_type == OtpKind::Hotp).then_some(otp)
 }
 
 /// The count of a code, and the credential once that is spent.

@@ -10,7 +10,7 @@ use keyraft_crypto::{
     password::{HashParameters, Hasher},
     random,
 };
-use keyraft_model::{ClientUuid, Credential, Realm, RealmId, UnixMs};
+use keyraft_model::{ClientUuid, Credential, Realm, RealmId, UnixMs, credential_type};
 use keyraft_store::{
     Db, Error as StoreError, Isolation, RolesOf, Tx, clients as client_rows, realms, role_lists,
     roles as role_rows,
@@ -202,7 +202,7 @@ pub(crate) async fn hash_password(
     })?;
     let credential = Credential {
         id: random::uuid().into(),
-        kind: "password".into(),
+        kind: credential_type::PASSWORD.into(),
         created_date: now.0,
         credential_data: hash.credential_data(),
         secret_data: hash.secret_data(),

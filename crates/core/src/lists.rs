@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use keyraft_model::{Client, ClientUuid, Realm, RealmId, RoleId, User, UserId};
+use keyraft_model::{Client, ClientUuid, Realm, RealmId, RoleId, User, UserId, credential_type};
 pub use keyraft_store::realm_lists::RealmSummary;
 use keyraft_store::{RealmParts, clients, credentials, realm_lists, realm_parts, realms, roles, users};
 
@@ -121,7 +121,7 @@ impl Core {
     ) -> Result<HashSet<UserId>, Error> {
         actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
         let ids: Vec<_> = users.iter().map(|user| &user.id).collect();
-        Ok(credentials::holders(&self.store, &realm.realm.id, "otp", &ids).await?)
+        Ok(credentials::holders(&self.store, &realm.realm.id, credential_type::OTP, &ids).await?)
     }
 
     /// A page of clients by `client_id`; those that contain `search`, case ignored.

@@ -5,7 +5,11 @@ use keyraft_crypto::{
     password::{Hash, HashParameters},
     random,
 };
-use keyraft_model::{Credential, RealmId, UnixMs, User, UserId};
+use keyraft_model::{
+    Credential, RealmId, UnixMs, User, UserId,
+    action_id::UPDATE_PASSWORD,
+    credential_type::{PASSWORD, PASSWORD_HISTORY},
+};
 use keyraft_store::{Tx, credentials, users};
 
 use crate::{
@@ -16,13 +20,6 @@ use crate::{
     proof::MAX_PASSWORD,
     users::NewPassword,
 };
-
-/// Kind of the password that counts.
-pub const PASSWORD: &str = "password";
-/// Kind of passwords that a policy remembers.
-pub const PASSWORD_HISTORY: &str = "password-history";
-/// The required action that a temporary password brings.
-pub const UPDATE_PASSWORD: &str = "UPDATE_PASSWORD";
 
 /// The password belongs to a user federation provider.
 const READ_ONLY: Violation = Violation { key: "readOnlyPasswordMessage", argument: None };

@@ -10,7 +10,7 @@ use keyraft_crypto::{
     otp::{Otp, OtpKind},
     password::{self, Hash, HashParameters},
 };
-use keyraft_model::{Credential, DurationMs, Event, UnixMs, User, UserId, text};
+use keyraft_model::{Credential, DurationMs, Event, UnixMs, User, UserId, credential_type, text};
 
 use crate::{
     Core, Error, RealmView, UserRecord,
@@ -80,7 +80,8 @@ impl Core {
                 Some(id) => self.credentials(&realm.realm.id, id).await?,
                 None => Vec::new(),
             };
-            let stored = stored.iter().find(|credential| credential.kind == "password" && is_possible);
+            let stored =
+                stored.iter().find(|credential| credential.kind == credential_type::PASSWORD && is_possible);
             match user.zip(stored) {
                 Some((user, credential)) => self.compare(realm, &user.user, credential, password, ip).await,
                 None => self.compare_decoy(realm, id, name, password, ip).await.map(|()| false),
@@ -238,7 +239,7 @@ impl Core {
             Some(id) => self.credentials(&realm.realm.id, id).await?,
             None => Vec::new(),
         };
-        let own = held.iter().find(|credential| credential.kind == "password");
+        let own = held.iter().find(|credential| credential.kind == credential_type::PASSWORD);
         let kinds = match own.and_then(|own| Hash::from_keycloak(&own.credential_data, &own.secret_data).ok())
         {
             Some(hash) => vec![*hash.parameters()],
@@ -294,7 +295,7 @@ impl Core {
         let code: String = code.chars().filter(|c| !c.is_whitespace()).collect();
         let window = u32::try_from(realm.realm.otp_policy_look_ahead_window.max(0)).unwrap_or(1);
         let stored = self.credentials(&realm.realm.id, &user.user.id).await?;
-        let mut of_kind = stored.iter().filter(|credential| credential.kind == "otp");
+        let mut of_kind = stored.iter().filter(|credential| credential.kind == credential_type::OTP);
         // Keycloak: the first one counts unless the person chose another.
         let Some(credential) = (match chosen.filter(|id| !id.is_empty()) {
             Some(id) => of_kind.find(|credential| credential.id.as_str() == id),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use keyraft_model::{
     ClientUuid, Consent, Credential, CredentialSummary, RealmId, ScopeId, UnixMs, User, UserId, text,
+    user_attribute,
 };
 use keyraft_store::{consents, credentials, users};
 
@@ -330,7 +331,7 @@ impl Core {
     pub(crate) async fn lock_out_for_good(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
         self.change_user(realm, user, |user| {
             user.enabled = false;
-            user.attributes.insert("disabledReason".into(), vec!["permanentLockout".into()]);
+            user.attributes.insert(user_attribute::DISABLED_REASON.into(), vec!["permanentLockout".into()]);
         })
         .await
     }

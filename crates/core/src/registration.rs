@@ -1,7 +1,7 @@
 //! Registration: a person makes his own account.
 
 use keyraft_crypto::Secret;
-use keyraft_model::{Invitation, Membership, MultiAttributes, User, UserId, text};
+use keyraft_model::{Invitation, Membership, MultiAttributes, User, UserId, text, user_attribute};
 
 use crate::{
     Core, Error, RealmView,
@@ -39,10 +39,10 @@ impl Core {
         let by_email = realm.realm.registration_email_as_username;
         let is_filled =
             |name: &str| given.get(name).is_some_and(|values| values.iter().any(|v| !v.is_empty()));
-        let is_nameless = !by_email && !is_filled("username");
+        let is_nameless = !by_email && !is_filled(user_attribute::USERNAME);
         let mut typed = given.clone();
         if is_nameless {
-            typed.insert("username".to_owned(), vec![STAND_IN.to_owned()]);
+            typed.insert(user_attribute::USERNAME.to_owned(), vec![STAND_IN.to_owned()]);
         }
         let change = Change {
             editor: Editor::User,
@@ -55,13 +55,13 @@ impl Core {
         let checked = realm.profile().check(&change);
         let mut faults = checked.as_ref().err().cloned().unwrap_or_default();
         for fault in &mut faults {
-            if fault.field == "email" && fault.message == "error-user-attribute-required" {
+            if fault.field == user_attribute::EMAIL && fault.message == "error-user-attribute-required" {
                 fault.message = "missingEmailMessage".into();
             }
         }
         if is_nameless {
-            faults.retain(|fault| fault.field != "username");
-            faults.insert(0, fault("username", "missingUsernameMessage"));
+            faults.retain(|fault| fault.field != user_attribute::USERNAME);
+            faults.insert(0, fault(user_attribute::USERNAME, "missingUsernameMessage"));
         }
         if let Ok(values) = &checked
             && !is_nameless
@@ -69,9 +69,11 @@ impl Core {
             match self.is_free(realm, values, None).await {
                 Ok(()) => {}
                 Err(Error::Conflict { what: "email", .. }) => {
-                    faults.push(fault("email", "emailExistsMessage"));
+                    faults.push(fault(user_attribute::EMAIL, "emailExistsMessage"));
                 }
-                Err(Error::Conflict { .. }) => faults.push(fault("username", "usernameExistsMessage")),
+                Err(Error::Conflict { .. }) => {
+                    faults.push(fault(user_attribute::USERNAME, "usernameExistsMessage"));
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -1,6 +1,6 @@
 //! The required actions that this release has: what a login can ask of a person before it is finished.
 
-use keyraft_model::{DurationMs, RequiredAction};
+use keyraft_model::{DurationMs, RequiredAction, action_id};
 
 use crate::settings::{Provider, required_actions::ACTIONS};
 
@@ -60,12 +60,12 @@ impl Action {
     /// Keycloak's name.
     pub fn alias(self) -> &'static str {
         match self {
-            Self::UpdatePassword => "UPDATE_PASSWORD",
-            Self::UpdateProfile => "UPDATE_PROFILE",
-            Self::VerifyProfile => "VERIFY_PROFILE",
-            Self::VerifyEmail => "VERIFY_EMAIL",
-            Self::ConfigureTotp => "CONFIGURE_TOTP",
-            Self::Terms => "TERMS_AND_CONDITIONS",
+            Self::UpdatePassword => action_id::UPDATE_PASSWORD,
+            Self::UpdateProfile => action_id::UPDATE_PROFILE,
+            Self::VerifyProfile => action_id::VERIFY_PROFILE,
+            Self::VerifyEmail => action_id::VERIFY_EMAIL,
+            Self::ConfigureTotp => action_id::CONFIGURE_TOTP,
+            Self::Terms => action_id::TERMS_AND_CONDITIONS,
         }
     }
 

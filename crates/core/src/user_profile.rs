@@ -16,7 +16,10 @@ mod store;
 mod validators;
 
 use indexmap::IndexMap;
-use keyraft_model::{MultiAttributes, Rest, User};
+use keyraft_model::{
+    MultiAttributes, Rest, User,
+    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, TEMPORARY_ADMIN, USERNAME},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -47,9 +50,6 @@ pub struct UserProfile {
     #[serde(skip)]
     pub defect: Option<String>,
 }
-
-/// The attribute that holds a person's language.
-pub const LOCALE: &str = "locale";
 
 /// A managed attribute, as Keycloak's `UPAttribute`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -187,7 +187,7 @@ impl Fault {
 }
 
 /// Attributes that are members of a user of their own.
-pub const ROOT: [&str; 4] = ["username", "email", "firstName", "lastName"];
+pub const ROOT: [&str; 4] = [USERNAME, EMAIL, FIRST_NAME, LAST_NAME];
 
 /// Longest value of an attribute without a length of its own, in characters.
 const MAX_VALUE: usize = 2048;
@@ -210,7 +210,7 @@ impl UserProfile {
             None if ROOT.contains(&name) => true,
             None if name == LOCALE => self.internationalized,
             // What the server itself writes, an administrator sees whatever the policy says.
-            None if is_read_only(name) || name == "is_temporary_admin" => editor == Editor::Admin,
+            None if is_read_only(name) || name == TEMPORARY_ADMIN => editor == Editor::Admin,
             None => match self.unmanaged_attribute_policy {
                 Some(Unmanaged::Enabled) => true,
                 Some(Unmanaged::AdminEdit | Unmanaged::AdminView) => editor == Editor::Admin,
@@ -222,21 +222,21 @@ impl UserProfile {
     /// Whether the owner of these attributes has an address that is not his to edit: who changes it can have the
     /// password reset.
     pub fn is_email_fixed(&self, stored: &MultiAttributes) -> bool {
-        self.guards_email && stored.get("email").into_iter().flatten().any(|address| !address.is_empty())
+        self.guards_email && stored.get(EMAIL).into_iter().flatten().any(|address| !address.is_empty())
     }
 
     fn may_edit(&self, name: &str, change: &Change<'_>) -> bool {
-        let is_address = name == "email" || (name == "username" && change.email_as_username);
+        let is_address = name == EMAIL || (name == USERNAME && change.email_as_username);
         if is_address
             && change.editor == Editor::User
             && change.stored.is_some_and(|stored| self.is_email_fixed(stored))
         {
             return false;
         }
-        if name == "username" && change.stored.is_some() {
+        if name == USERNAME && change.stored.is_some() {
             // A username that follows the email address must not become a way to set one that the editor may not.
             let follows_locked_email = change.email_as_username
-                && self.attribute("email").is_some_and(|email| !email.may_edit(change.editor));
+                && self.attribute(EMAIL).is_some_and(|email| !email.may_edit(change.editor));
             if !change.username_editable || follows_locked_email {
                 return false;
             }
@@ -263,13 +263,13 @@ impl UserProfile {
     /// Every rule that it breaks, in Keycloak's order.
     pub fn check(&self, change: &Change<'_>) -> Result<MultiAttributes, Vec<Fault>> {
         if self.defect.is_some() {
-            return Err(vec![Fault::new("username", "error-user-profile-unreadable", vec![])]);
+            return Err(vec![Fault::new(USERNAME, "error-user-profile-unreadable", vec![])]);
         }
         let mut faults = Vec::new();
         let given = normal(change.given, change.email_as_username);
         let is_blank = |values: &Vec<String>| values.iter().all(|value| value.trim().is_empty());
-        if given.get("username").is_none_or(is_blank)
-            && !(change.email_as_username && self.attribute("email").is_some())
+        if given.get(USERNAME).is_none_or(is_blank)
+            && !(change.email_as_username && self.attribute(EMAIL).is_some())
         {
             return Err(vec![Fault::new("", "User name is missing", vec![])]);
         }
@@ -310,11 +310,11 @@ impl UserProfile {
             return guarded.then(|| Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![]));
         }
         // An error for a wrong value and none for the right one would let a user guess a hidden attribute.
-        if change.editor == Editor::User && name != "username" && !self.may_view(name, Editor::User) {
+        if change.editor == Editor::User && name != USERNAME && !self.may_view(name, Editor::User) {
             return None;
         }
-        let by_email = change.email_as_username
-            && (name == "username" || (name == "email" && !change.username_editable));
+        let by_email =
+            change.email_as_username && (name == USERNAME || (name == EMAIL && !change.username_editable));
         (changed && change.stored.is_some() && !by_email)
             .then(|| Fault::new(name, "error-user-attribute-read-only", vec![]))
     }
@@ -326,7 +326,7 @@ impl UserProfile {
         value: &[String],
         change: &Change<'_>,
     ) -> Vec<Fault> {
-        if name == "email" && change.email_as_username && value.is_empty() {
+        if name == EMAIL && change.email_as_username && value.is_empty() {
             return vec![Fault::new(name, "error-user-attribute-required", vec![])];
         }
         let Some(attribute) = self.attribute(name) else {
@@ -381,13 +381,13 @@ impl Attribute {
         match &self.permissions {
             Some(given) if !(given.view.is_empty() && given.edit.is_empty()) => editor.is_among(&given.edit),
             // Where nobody is named everybody is, for the two that one signs in with, and for others nobody.
-            _ => matches!(self.name.as_str(), "username" | "email"),
+            _ => matches!(self.name.as_str(), USERNAME | EMAIL),
         }
     }
 
     /// Whether it must be there when `editor` saves.
     pub fn is_required(&self, editor: Editor, scopes: &[String]) -> bool {
-        self.name == "username"
+        self.name == USERNAME
             || self.required.as_ref().is_some_and(|required| {
                 if required.scopes.is_empty() {
                     required.roles.is_empty() || editor.is_among(&required.roles)
@@ -402,7 +402,7 @@ impl Attribute {
         let wanted = self.selector.as_ref().map(|selector| selector.scopes.as_slice()).unwrap_or_default();
         wanted.is_empty()
             || editor == Editor::Admin
-            || matches!(self.name.as_str(), "username" | "email")
+            || matches!(self.name.as_str(), USERNAME | EMAIL)
             || wanted.iter().any(|scope| scopes.contains(scope))
     }
 
@@ -419,10 +419,10 @@ impl Attribute {
 /// The attributes of a user as one map, user name, e-mail and names among them.
 pub fn values_of(user: &User) -> MultiAttributes {
     let roots = [
-        ("username", Some(&user.username)),
-        ("email", user.email.as_ref()),
-        ("firstName", user.first_name.as_ref()),
-        ("lastName", user.last_name.as_ref()),
+        (USERNAME, Some(&user.username)),
+        (EMAIL, user.email.as_ref()),
+        (FIRST_NAME, user.first_name.as_ref()),
+        (LAST_NAME, user.last_name.as_ref()),
     ];
     let roots = roots.into_iter().filter_map(|(name, value)| Some((name.to_owned(), vec![value?.clone()])));
     roots.chain(user.attributes.clone()).collect()
@@ -431,8 +431,8 @@ pub fn values_of(user: &User) -> MultiAttributes {
 /// Writes one map of attributes into a user.
 pub fn set_values(user: &mut User, mut values: MultiAttributes) {
     let mut take = |name: &str| values.shift_remove(name).and_then(|values| values.into_iter().next());
-    let (username, email) = (take("username"), take("email"));
-    (user.first_name, user.last_name, user.email) = (take("firstName"), take("lastName"), email);
+    let (username, email) = (take(USERNAME), take(EMAIL));
+    (user.first_name, user.last_name, user.email) = (take(FIRST_NAME), take(LAST_NAME), email);
     if let Some(username) = username {
         user.username = username;
     }
@@ -452,7 +452,7 @@ pub fn set_own_values(user: &mut User, values: MultiAttributes) {
 fn normal(given: &MultiAttributes, email_as_username: bool) -> MultiAttributes {
     let mut normal = MultiAttributes::default();
     for (name, values) in given {
-        let lower = name == "username" || name == "email";
+        let lower = name == USERNAME || name == EMAIL;
         let values = values.iter().filter(|value| !value.is_empty());
         let values: Vec<_> = values
             .map(|value| if lower { keyraft_model::text::lower(value) } else { value.clone() })
@@ -461,8 +461,8 @@ fn normal(given: &MultiAttributes, email_as_username: bool) -> MultiAttributes {
             normal.insert(name.clone(), values);
         }
     }
-    if email_as_username && let Some(email) = normal.get("email").cloned() {
-        normal.insert("username".to_owned(), email);
+    if email_as_username && let Some(email) = normal.get(EMAIL).cloned() {
+        normal.insert(USERNAME.to_owned(), email);
     }
     normal
 }

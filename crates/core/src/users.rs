@@ -13,7 +13,7 @@ mod patch;
 use keyraft_crypto::Secret;
 use keyraft_model::{
     ClientUuid, Credential, GroupId, Invitation, MultiAttributes, Operation, ResourceType, UnixMs, User,
-    UserId, text as fold, user_attribute,
+    UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold, user_attribute,
 };
 use keyraft_store::{RolesOf, Source, credentials, invitations, role_lists, users};
 pub use keyraft_store::{UserQuery, users::search};
@@ -30,7 +30,7 @@ use crate::{
     input::{Input, MultiAttributesInput},
     links::FederatedIdentityInput,
     overlay::invalid,
-    passwords::{self, PASSWORD, UPDATE_PASSWORD, check_new},
+    passwords::{self, check_new},
     policies::password::PasswordPolicy,
     user_profile::{self, Change, Editor},
 };
@@ -397,7 +397,9 @@ async fn judged(
     let attributes = given_attributes(given, Some(&stored));
     names::are_free(on, realm, &attributes, Some(&record.user.id)).await?;
     let values = check(realm, &attributes, Some((&record.user, &stored)))?;
-    let changes_access = ["username", "email"].iter().any(|name| values.get(*name) != stored.get(*name))
+    let changes_access = [user_attribute::USERNAME, user_attribute::EMAIL]
+        .iter()
+        .any(|name| values.get(*name) != stored.get(*name))
         || !given.credentials().is_empty()
         || given.enabled.is_some_and(|enabled| enabled != record.user.enabled)
         || (unlinks(given) && federation::link(&record.user).is_some());
@@ -444,7 +446,7 @@ fn change(user: &mut User, values: MultiAttributes, given: &UserInput, actions: 
     if let Some(enabled) = given.enabled {
         user.enabled = enabled;
         if enabled {
-            user.attributes.shift_remove("disabledReason");
+            user.attributes.shift_remove(user_attribute::DISABLED_REASON);
         }
     }
 }
@@ -474,8 +476,12 @@ fn given_attributes(given: &UserInput, stored: Option<&MultiAttributes>) -> Mult
     let own = given.attributes.as_ref().map(MultiAttributesInput::to_attributes);
     let mut attributes = match (own, stored) {
         (Some(mut own), Some(stored)) => {
-            if !own.contains_key("username") {
-                own.extend(stored.get("username").map(|name| ("username".to_owned(), name.clone())));
+            if !own.contains_key(user_attribute::USERNAME) {
+                own.extend(
+                    stored
+                        .get(user_attribute::USERNAME)
+                        .map(|name| (user_attribute::USERNAME.to_owned(), name.clone())),
+                );
             }
             own
         }
@@ -490,7 +496,8 @@ fn given_attributes(given: &UserInput, stored: Option<&MultiAttributes>) -> Mult
     ] {
         if let Some(value) = value.as_deref() {
             // A name of blanks alone is none.
-            let is_none = matches!(name, "firstName" | "lastName") && value.trim_matches(' ').is_empty();
+            let is_none = matches!(name, user_attribute::FIRST_NAME | user_attribute::LAST_NAME)
+                && value.trim_matches(' ').is_empty();
             attributes.insert(name.to_owned(), vec![if is_none { String::new() } else { value.to_owned() }]);
         }
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use indexmap::IndexMap;
 use keyraft_model::{
     AuthenticatorConfig, Client, ClientScope, Component, Flow, GroupId, Hashing, Realm, RequiredAction,
-    RoleId, ScopeId,
+    RoleId, ScopeId, action_id,
 };
 use keyraft_store::RealmParts;
 pub use keyraft_store::UserRecord;
@@ -97,7 +97,7 @@ impl RealmView {
                 || self
                     .required_actions
                     .iter()
-                    .any(|action| action.enabled && action.alias == "UPDATE_EMAIL");
+                    .any(|action| action.enabled && action.alias == action_id::UPDATE_EMAIL);
             profile
         })
     }

@@ -14,7 +14,7 @@ use keyraft_core::{
     flows::providers::Authenticator,
     required_actions::Action,
 };
-use keyraft_model::UserId;
+use keyraft_model::{UserId, action_id};
 use keyraft_web::page::redirect;
 
 use crate::{
@@ -67,7 +67,7 @@ async fn lead(login: &Login, arrival: &Arrival, key: &str) -> Result<Response, E
         return refuse(login, arrival, Some(&token), "expiredActionMessage").await;
     }
     let sets_password = purpose == Purpose::ResetCredentials
-        || token.rqac.iter().flatten().any(|action| action == "UPDATE_PASSWORD");
+        || token.rqac.iter().flatten().any(|action| action == action_id::UPDATE_PASSWORD);
     if (purpose == Purpose::ResetCredentials && !realm.realm.reset_password_allowed)
         || (sets_password && !federation::may_reset_password(&user.user))
     {
@@ -179,7 +179,7 @@ async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Er
     }
     core.change_user(&realm, &followed.user.user.id, |user| {
         user.email_verified = true;
-        user.required_actions.retain(|action| action != "VERIFY_EMAIL");
+        user.required_actions.retain(|action| action != action_id::VERIFY_EMAIL);
     })
     .await?;
     journey.event("VERIFY_EMAIL", None, &[]);
@@ -196,7 +196,7 @@ async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Er
     if !is_own_login {
         return Ok(journey.with_cookies(view::email_verified(&journey, followed.back(), false)));
     }
-    journey.note_done("VERIFY_EMAIL");
+    journey.note_done(action_id::VERIFY_EMAIL);
     journey.keep_tab();
     let url = journey.url("required-action", None, false);
     Ok(journey.with_cookies(redirect(StatusCode::FOUND, &url)))
@@ -218,7 +218,7 @@ async fn execute(journey: Journey, followed: Followed) -> Result<Response, Error
         // Whoever has the link, and pressed the button, reads the mail.
         core.change_user(&realm, id, |user| user.email_verified = true).await?;
     }
-    let owed = actions.into_iter().filter(|action| action != "VERIFY_EMAIL").collect();
+    let owed = actions.into_iter().filter(|action| action != action_id::VERIFY_EMAIL).collect();
     run_actions(journey, id, followed.link(true), owed).await
 }
 

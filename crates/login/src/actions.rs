@@ -19,6 +19,7 @@ use keyraft_core::{
     Error, UserRecord, federation, policies::password::PasswordPolicy, required_actions::Action,
     user_profile::Fault,
 };
+use keyraft_model::{action_id, credential_type};
 use keyraft_web::Fields;
 
 pub(crate) use self::pages::page;
@@ -86,7 +87,7 @@ async fn refuse_device(journey: &mut Journey, user: &UserRecord) -> Result<Optio
     let action = Action::ConfigureTotp;
     let is_own_wish =
         is_cancellable(journey, action, user) && !journey.tab.owed.iter().any(|owed| owed == action.alias());
-    let has_one = journey.credentials.iter().flatten().any(|held| held.kind == "otp");
+    let has_one = journey.credentials.iter().flatten().any(|held| held.kind == credential_type::OTP);
     if !is_own_wish || !has_one || second_factor::note(&journey.tab.progress()).is_some() {
         return Ok(None);
     }
@@ -123,19 +124,19 @@ fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
     names.extend(journey.tab.owed.iter().cloned());
     names.extend(journey.completion.enrolments.iter().map(|action| action.alias().to_owned()));
     if realm.verify_email && !user.user.email_verified {
-        names.insert("VERIFY_EMAIL".into());
+        names.insert(action_id::VERIFY_EMAIL.into());
     }
     if !federation::is_read_only(&journey.browser.realm, &user.user)
         && !update_profile::faults(journey, user).is_empty()
     {
-        names.insert("VERIFY_PROFILE".into());
+        names.insert(action_id::VERIFY_PROFILE.into());
     }
-    let password = journey.credentials.iter().flatten().find(|held| held.kind == "password");
+    let password = journey.credentials.iter().flatten().find(|held| held.kind == credential_type::PASSWORD);
     let policy = PasswordPolicy::of(realm.password_policy.as_deref());
     if password
         .is_some_and(|password| policy.is_too_old(keyraft_model::UnixMs(password.created_date), journey.now))
     {
-        names.insert("UPDATE_PASSWORD".into());
+        names.insert(action_id::UPDATE_PASSWORD.into());
     }
     // A link that signs nobody in does what was mailed, whatever request is put beside it.
     if let Some(asked) = &journey.request.action
@@ -147,7 +148,7 @@ fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
     }
     if user.user.email.as_deref().unwrap_or_default().is_empty() {
         // As in Keycloak: who has no address is not kept out for it.
-        names.remove("VERIFY_EMAIL");
+        names.remove(action_id::VERIFY_EMAIL);
     }
     names
 }

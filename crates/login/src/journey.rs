@@ -18,7 +18,7 @@ use keyraft_core::{
     required_actions::Action,
 };
 use keyraft_crypto::{digest, encoding};
-use keyraft_model::{CredentialSummary, UnixMs, UserId};
+use keyraft_model::{CredentialSummary, UnixMs, UserId, credential_type};
 
 use crate::{
     auth_session::{Door, FollowedLink, Place, Tab, TabPlace},
@@ -106,7 +106,7 @@ impl Journey {
 
     /// Whether the user, whose credentials were read, holds codes.
     pub(crate) fn has_otp(&self) -> bool {
-        self.credentials.iter().flatten().any(|credential| credential.kind == "otp")
+        self.credentials.iter().flatten().any(|credential| credential.kind == credential_type::OTP)
     }
 
     /// The names of the scopes that were asked for.
@@ -231,7 +231,7 @@ async fn is_still_good(
 pub(crate) fn fingerprint(credentials: &[CredentialSummary]) -> Vec<u8> {
     let text: String = credentials
         .iter()
-        .filter(|credential| credential.kind == "password")
+        .filter(|credential| credential.kind == credential_type::PASSWORD)
         .flat_map(|credential| {
             [credential.id.to_string(), "|".into(), credential.created_date.to_string(), "|".into()]
         })

@@ -2,7 +2,7 @@
 
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{Core, Error, RealmView, client_policies};
-use keyraft_model::{Flow, UnixMs};
+use keyraft_model::{Flow, UnixMs, credential_type};
 
 use crate::flow::{Flows, Progress, levels};
 
@@ -11,7 +11,11 @@ const NOTE: &str = "otp-given";
 
 /// What a session notes of a login that came so far.
 pub fn note(progress: &Progress) -> Option<(String, String)> {
-    progress.proven.values().any(|kind| kind == "otp").then(|| (NOTE.to_owned(), "true".to_owned()))
+    progress
+        .proven
+        .values()
+        .any(|kind| kind == credential_type::OTP)
+        .then(|| (NOTE.to_owned(), "true".to_owned()))
 }
 
 /// Notes that a code was given to set a device up: who holds one could give the next too.
@@ -37,7 +41,7 @@ pub async fn is_out_of_reach(
     let higher: Vec<&Flow> = realm
         .flows
         .iter()
-        .filter(|flow| !levels::may_remove(flows, &flow.alias, "otp", &ages, time_to_act))
+        .filter(|flow| !levels::may_remove(flows, &flow.alias, credential_type::OTP, &ages, time_to_act))
         .collect();
     if higher.is_empty() {
         return Ok(false);

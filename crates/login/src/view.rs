@@ -6,8 +6,14 @@ mod steps;
 
 use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{UserRecord, consent_screen::Asked, user_profile::Fault};
-use keyraft_model::MultiAttributes;
+use keyraft_model::{MultiAttributes, user_attribute};
 use keyraft_web::{Frame, Messages, Page, layout, messages::RealmLocales};
+
+use crate::{
+    journey::Journey,
+    pages::{ConsentPage, ConsentScope},
+    protocol::Browser,
+};
 
 pub(crate) use self::{
     errors::{
@@ -17,12 +23,6 @@ pub(crate) use self::{
     links::{Confirmation, account_updated, confirm_link, email_verified},
     steps::{StepForm, name_of, name_to_fill, remember, select_authenticator, step},
 };
-use crate::{
-    journey::Journey,
-    pages::{ConsentPage, ConsentScope},
-    protocol::Browser,
-};
-
 /// What a page says first.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Notice {
@@ -72,7 +72,7 @@ pub(crate) fn texts(journey: &Journey) -> Messages {
 /// The texts of a mail to a user: in the language of his profile, else as this browser wants it.
 pub(crate) fn texts_for(journey: &Journey, user: &UserRecord) -> Messages {
     let mut wishes = journey.browser.locales.clone();
-    wishes.user = user.user.attribute("locale").map(str::to_owned);
+    wishes.user = user.user.attribute(user_attribute::LOCALE).map(str::to_owned);
     wishes.client = wishes.client.or_else(|| journey.request.ui_locales.clone());
     Messages::for_locale(&journey.browser.realm.realm, &wishes)
 }
@@ -100,7 +100,7 @@ fn handed_over(text: &str, user: &keyraft_model::User, t: &Messages) -> Option<S
                 .map_or_else(|| user.username.clone(), |name| format!("{name} · {}", user.username)),
         ),
         "${emailScopeConsentText}" => user.email.clone(),
-        "${phoneScopeConsentText}" => user.attributes.get("phoneNumber")?.first().cloned(),
+        "${phoneScopeConsentText}" => user.attributes.get(user_attribute::PHONE_NUMBER)?.first().cloned(),
         "${offlineAccessScopeConsentText}" => Some(t.get("consentOffline").into_owned()),
         _ => None,
     }

@@ -16,7 +16,7 @@ use keyraft_login::authenticators::{
 };
 use keyraft_login::flow::{self, Completion, Facts, Flows, Progress, Refusal, Step};
 use keyraft_login::second_factor;
-use keyraft_model::Credential;
+use keyraft_model::{Credential, action_id, credential_type};
 
 use crate::{
     acr, backchannel,
@@ -193,8 +193,8 @@ impl Walk<'_> {
         }
         match authenticator {
             Authenticator::DirectUsername => self.username().await.map(|()| ""),
-            Authenticator::DirectPassword => self.password().await.map(|()| "password"),
-            Authenticator::DirectOtp => self.code().await.map(|()| "otp"),
+            Authenticator::DirectPassword => self.password().await.map(|()| credential_type::PASSWORD),
+            Authenticator::DirectOtp => self.code().await.map(|()| credential_type::OTP),
             other => {
                 tracing::warn!(?other, "the direct-grant flow asks for what a form cannot give");
                 Err(GrantError::Credentials)
@@ -295,11 +295,13 @@ fn is_incomplete(request: &Redemption<'_>, user: &UserRecord, has_expired: bool)
     let is_enabled =
         |alias: &str| realm.required_actions.iter().any(|action| action.alias == alias && action.enabled);
     // Those that the realm has switched off too, as in Keycloak: a form cannot tell that they are settled.
-    let is_due = !user.user.required_actions.is_empty() || (has_expired && is_enabled("UPDATE_PASSWORD"));
-    let is_unverified = realm.realm.verify_email && !user.user.email_verified && is_enabled("VERIFY_EMAIL");
+    let is_due =
+        !user.user.required_actions.is_empty() || (has_expired && is_enabled(action_id::UPDATE_PASSWORD));
+    let is_unverified =
+        realm.realm.verify_email && !user.user.email_verified && is_enabled(action_id::VERIFY_EMAIL);
     is_due
         || is_unverified
-        || (is_enabled("VERIFY_PROFILE")
+        || (is_enabled(action_id::VERIFY_PROFILE)
             && !federation::is_read_only(realm, &user.user)
             && has_faults(request, user))
 }

@@ -10,6 +10,7 @@ use keyraft_core::user_profile::Editor;
 use keyraft_core::{Core, Error, RealmView, UserRecord, authz};
 use keyraft_crypto::random;
 use keyraft_login::identity::{self, Identity};
+use keyraft_model::user_attribute;
 use keyraft_web::extract::{Locales, query_value};
 use keyraft_web::pages::ErrorPage;
 use keyraft_web::{CookieJar, Fields, Frame, Messages, RequestId, RequestOrigin, csrf, failure, page};
@@ -118,8 +119,12 @@ impl Visitor {
 
     /// What to call the person.
     pub(super) fn person(&self) -> &str {
-        let email =
-            self.user.user.email.as_deref().filter(|email| !email.is_empty() && self.may_view("email"));
+        let email = self
+            .user
+            .user
+            .email
+            .as_deref()
+            .filter(|email| !email.is_empty() && self.may_view(user_attribute::EMAIL));
         email.unwrap_or(&self.user.user.username)
     }
 

@@ -1,6 +1,6 @@
 //! Users with credentials, roles, groups and consents.
 
-use keyraft_model::Credential;
+use keyraft_model::{Credential, credential_type};
 use serde_json::{Value, json};
 
 use super::{Labels, Options, object, parts::held};
@@ -15,7 +15,7 @@ pub(super) fn user(image: &UserImage, labels: &Labels<'_>) -> Result<Value, Erro
     if let Some(client) = client.as_ref().and_then(Value::as_str).and_then(|id| labels.client(id)) {
         members.insert("serviceAccountClientId".into(), json!(client));
     }
-    let has_codes = image.credentials.iter().any(|credential| credential.kind == "otp");
+    let has_codes = image.credentials.iter().any(|credential| credential.kind == credential_type::OTP);
     members.insert("totp".into(), json!(has_codes));
     let credentials = image.credentials.iter().map(credential).collect::<Result<Vec<_>, _>>()?;
     members.insert("credentials".into(), Value::Array(credentials));

@@ -3,7 +3,7 @@
 //! The flow interpreter and the import report both read these rows. Providers that are not built have a row too,
 //! because the interpreter must know which credential they check: a user who holds it may not be let past.
 
-use keyraft_model::AuthenticatorConfig;
+use keyraft_model::{AuthenticatorConfig, action_id, credential_type};
 
 use crate::support::{
     Keys,
@@ -188,10 +188,10 @@ pub static PROVIDERS: &[Provider] = {
     use Condition as C;
     &[
         step("auth-cookie", A::Cookie, &[]),
-        step("auth-username-password-form", A::UsernamePasswordForm, &[]).verifying("password"),
+        step("auth-username-password-form", A::UsernamePasswordForm, &[]).verifying(credential_type::PASSWORD),
         step("auth-username-form", A::UsernameForm, &[]),
-        step("auth-password-form", A::PasswordForm, &[]).checking("password"),
-        step("auth-otp-form", A::OtpForm, &[]).checking("otp").enrolled_by("CONFIGURE_TOTP"),
+        step("auth-password-form", A::PasswordForm, &[]).checking(credential_type::PASSWORD),
+        step("auth-otp-form", A::OtpForm, &[]).checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
         step("allow-access-authenticator", A::AllowAccess, &[]).configured(Configured::Never),
         step("deny-access-authenticator", A::DenyAccess, &[("denyErrorMessage", Run)]).configured(Configured::Never),
         step("identity-provider-redirector", A::IdentityProviderRedirector, &[("defaultProvider", Refuses)]),
@@ -205,13 +205,13 @@ pub static PROVIDERS: &[Provider] = {
             .support(Harmless("no client certificate is accepted, so users sign in by another alternative")),
 
         step("direct-grant-validate-username", A::DirectUsername, &[]),
-        step("direct-grant-validate-password", A::DirectPassword, &[]).of_user().verifying("password"),
-        step("direct-grant-validate-otp", A::DirectOtp, &[]).checking("otp"),
+        step("direct-grant-validate-password", A::DirectPassword, &[]).of_user().verifying(credential_type::PASSWORD),
+        step("direct-grant-validate-otp", A::DirectOtp, &[]).checking(credential_type::OTP),
 
         step("reset-credentials-choose-user", A::ChooseUser, &[]),
         step("reset-credential-email", A::ResetEmail, &[("force-login", Run)]).verifying(EMAIL),
         step("reset-password", A::ResetPassword, &[]).of_user(),
-        step("reset-otp", A::ResetOtp, &[("action_on_otp_reset_flag", Run)]).of_user().on("otp"),
+        step("reset-otp", A::ResetOtp, &[("action_on_otp_reset_flag", Run)]).of_user().on(credential_type::OTP),
 
         step("registration-page-form", A::RegistrationForm, &[]).verifying(NEW_ACCOUNT),
         form_action("registration-user-creation", FormAction::UserCreation, &[]),
@@ -240,12 +240,12 @@ pub static PROVIDERS: &[Provider] = {
         not_built("client-x509"),
         not_built("federated-jwt"),
 
-        not_built("webauthn-authenticator").checking("webauthn").enrolled_by("webauthn-register"),
-        not_built("webauthn-authenticator-passwordless").on("webauthn-passwordless").verifying("webauthn-passwordless"),
-        not_built("passkeys-authenticator").on("webauthn-passwordless").verifying("webauthn-passwordless"),
-        not_built("auth-recovery-authn-code-form").checking("recovery-authn-codes")
-            .enrolled_by("CONFIGURE_RECOVERY_AUTHN_CODES"),
-        not_built("auth-conditional-otp-form").checking("otp").enrolled_by("CONFIGURE_TOTP"),
+        not_built("webauthn-authenticator").checking(credential_type::WEBAUTHN).enrolled_by(action_id::WEBAUTHN_REGISTER),
+        not_built("webauthn-authenticator-passwordless").on(credential_type::WEBAUTHN_PASSWORDLESS).verifying(credential_type::WEBAUTHN_PASSWORDLESS),
+        not_built("passkeys-authenticator").on(credential_type::WEBAUTHN_PASSWORDLESS).verifying(credential_type::WEBAUTHN_PASSWORDLESS),
+        not_built("auth-recovery-authn-code-form").checking(credential_type::RECOVERY_CODES)
+            .enrolled_by(action_id::CONFIGURE_RECOVERY_CODES),
+        not_built("auth-conditional-otp-form").checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
         not_built("direct-grant-auth-x509-username"),
         not_built("docker-http-basic-authenticator"),
         not_built("http-basic-authenticator"),

@@ -1,6 +1,6 @@
 //! Converts credentials in the format of Keycloak before version 8.
 
-use keyraft_model::Rest;
+use keyraft_model::{Rest, credential_type};
 use serde_json::{Value, json};
 
 /// Turns `hashedSaltedValue` and the fields beside it into `secretData` and `credentialData`, unless it has those.
@@ -17,9 +17,9 @@ pub(crate) fn renew(credential: &mut Rest) {
     }
     let kind = credential.get("type").and_then(Value::as_str).unwrap_or_default().to_owned();
     let is_otp = matches!(kind.as_str(), "totp" | "hotp")
-        || !kind.starts_with("password") && (digits.is_some() || device.is_some());
+        || !kind.starts_with(credential_type::PASSWORD) && (digits.is_some() || device.is_some());
     let (secret, data) = if is_otp {
-        credential.insert("type".into(), json!("otp"));
+        credential.insert("type".into(), json!(credential_type::OTP));
         let data = json!({
             "subType": if kind == "hotp" { "hotp" } else { "totp" },
             "digits": digits.unwrap_or(json!(6)), "counter": counter.unwrap_or(json!(0)),

@@ -3,7 +3,10 @@
 use std::collections::{HashMap, HashSet};
 
 use keyraft_crypto::{Secret, password::Hash};
-use keyraft_model::{Consent, Credential, GroupId, Rest, RoleId, ScopeId, UnixMs, User, text::lower};
+use keyraft_model::{
+    Consent, Credential, GroupId, Rest, RoleId, ScopeId, UnixMs, User, action_id, credential_type,
+    text::lower,
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -181,8 +184,8 @@ fn build_user(mut given: Rest, path: &str, names: &mut Names, now: UnixMs) -> Re
     if image.user.created_timestamp == 0 {
         image.user.created_timestamp = now.0;
     }
-    if must_change && !image.user.required_actions.iter().any(|action| action == "UPDATE_PASSWORD") {
-        image.user.required_actions.push("UPDATE_PASSWORD".into());
+    if must_change && !image.user.required_actions.iter().any(|action| action == action_id::UPDATE_PASSWORD) {
+        image.user.required_actions.push(action_id::UPDATE_PASSWORD.into());
     }
     Ok(image)
 }
@@ -267,7 +270,7 @@ fn credentials(
 
 /// Notes a password hash that this release cannot check: its owner cannot sign in with it.
 fn check_hash(credential: &Credential, username: &str, path: &str, names: &mut Names) {
-    if matches!(credential.kind.as_str(), "password" | "password-history")
+    if matches!(credential.kind.as_str(), credential_type::PASSWORD | credential_type::PASSWORD_HISTORY)
         && let Err(error) = Hash::from_keycloak(&credential.credential_data, &credential.secret_data)
     {
         names

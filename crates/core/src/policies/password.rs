@@ -4,7 +4,7 @@
 //! (an unknown name, a regular expression that it cannot compile) is refused when it is set, and a stored
 //! one lets no password through: never weaker than the line says.
 
-use keyraft_model::{Credential, DurationMs, UnixMs, text};
+use keyraft_model::{Credential, DurationMs, UnixMs, credential_type, text};
 
 use super::blacklist::Blacklist;
 use crate::{java_order::bucket, pattern::Pattern};
@@ -183,7 +183,7 @@ impl PasswordPolicy {
 
     /// Whether the password among a user's credentials is older than `forceExpiredPasswordChange` allows.
     pub fn has_expired(&self, credentials: &[Credential], now: UnixMs) -> bool {
-        let stored = credentials.iter().find(|credential| credential.kind == "password");
+        let stored = credentials.iter().find(|credential| credential.kind == credential_type::PASSWORD);
         stored.is_some_and(|stored| self.is_too_old(UnixMs(stored.created_date), now))
     }
 

@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, fmt::Write as _};
 
-use keyraft_model::Rest;
+use keyraft_model::{Rest, user_attribute};
 use serde_json::Value;
 
 use super::{Attribute, UserProfile, validators};
@@ -12,7 +12,7 @@ use crate::pattern::Pattern;
 pub(super) fn faults(profile: &UserProfile, scopes: &[&str]) -> Vec<String> {
     let Some(attributes) = &profile.attributes else { return vec![] };
     let mut faults = Vec::new();
-    for name in ["username", "email"] {
+    for name in [user_attribute::USERNAME, user_attribute::EMAIL] {
         if profile.attribute(name).is_none() {
             faults.push(format!("The attribute '{name}' can not be removed"));
         }

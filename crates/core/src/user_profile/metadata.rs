@@ -1,5 +1,6 @@
 //! What forms and consoles are told about a profile, as Keycloak's `UserProfileMetadata`.
 
+use keyraft_model::user_attribute;
 use serde_json::{Map, Value, json};
 
 use super::{Attribute, Editor, LOCALE, UserProfile};
@@ -23,12 +24,13 @@ impl UserProfile {
 }
 
 fn attribute_metadata(attribute: &Attribute, editor: Editor, username_editable: bool) -> Value {
-    let read_only = !attribute.may_edit(editor) || (attribute.name == "username" && !username_editable);
+    let read_only =
+        !attribute.may_edit(editor) || (attribute.name == user_attribute::USERNAME && !username_editable);
     let mut shown = Map::new();
     shown.insert("name".into(), attribute.name.clone().into());
     let usual = || match attribute.name.as_str() {
         // The two that one signs in with have names of their own.
-        name @ ("username" | "email") => format!("${{{name}}}"),
+        name @ (user_attribute::USERNAME | user_attribute::EMAIL) => format!("${{{name}}}"),
         name => name.to_owned(),
     };
     shown.insert("displayName".into(), attribute.display_name.clone().unwrap_or_else(usual).into());

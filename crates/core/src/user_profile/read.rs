@@ -1,6 +1,6 @@
 //! Reads a `UPConfig` as leniently as Keycloak does, and fails closed on a stored one that cannot be read.
 
-use keyraft_model::{Component, Rest, component::USER_PROFILE_PROVIDER};
+use keyraft_model::{Component, Rest, component::USER_PROFILE_PROVIDER, user_attribute};
 use serde_json::{Value, json};
 
 use super::{Permissions, UserProfile, config, store::CONFIG};
@@ -42,8 +42,11 @@ impl UserProfile {
     /// Replaces an unreadable profile. That one may have hidden attributes, so users see only their username.
     fn locked(defect: String) -> Self {
         let mut profile = Self { defect: Some(defect), ..Self::standard() };
-        for attribute in
-            profile.attributes.iter_mut().flatten().filter(|attribute| attribute.name != "username")
+        for attribute in profile
+            .attributes
+            .iter_mut()
+            .flatten()
+            .filter(|attribute| attribute.name != user_attribute::USERNAME)
         {
             attribute.permissions = Some(Permissions { view: vec!["admin".to_owned()], edit: Vec::new() });
         }

@@ -1,6 +1,8 @@
 //! Attribute names that belong to the server. They match in any letter case, because some stores and applications
 //! ignore it.
 
+use keyraft_model::user_attribute;
+
 use super::ROOT;
 
 /// Attributes that a directory owns, or that administrators set through fields of the user.
@@ -25,14 +27,16 @@ pub(super) fn is_read_only(name: &str) -> bool {
 
 /// Whether a user's change to this attribute is an error, even if the profile permits it.
 pub(super) fn is_reserved(name: &str) -> bool {
-    is_read_only(name) || fold(name) == "kc.email.pending"
+    is_read_only(name) || fold(name) == user_attribute::PENDING_EMAIL
 }
 
 /// Whether a user's change to this unmanaged attribute is dropped: it is server state or imitates a field of the user.
 pub(super) fn is_internal(name: &str) -> bool {
     let name = fold(name);
-    matches!(name.as_str(), "terms_and_conditions" | "is_temporary_admin" | "emailverified")
-        || name.starts_with("kc.")
+    matches!(
+        name.as_str(),
+        user_attribute::TERMS_ACCEPTED | user_attribute::TEMPORARY_ADMIN | "emailverified"
+    ) || name.starts_with("kc.")
         || ROOT.iter().any(|root| root.eq_ignore_ascii_case(&name))
 }
 

@@ -10,7 +10,7 @@ use crate::{
         validators::{INTERNAL, VALIDATORS},
     },
 };
-use keyraft_model::Rest;
+use keyraft_model::{Rest, user_attribute};
 
 /// Whether a validator of this id runs for this attribute.
 pub(super) fn exists(id: &str, attribute: &str) -> bool {
@@ -47,7 +47,14 @@ fn count(attribute: &Attribute, required: bool, values: &[String]) -> Option<Fau
     let (least, most) = if attribute.multivalued {
         (bound("min").unwrap_or(0.0), bound("max").unwrap_or(f64::MAX))
     } else {
-        (bound("min").unwrap_or(if required && attribute.name != "username" { 1.0 } else { 0.0 }), 1.0)
+        (
+            bound("min").unwrap_or(if required && attribute.name != user_attribute::USERNAME {
+                1.0
+            } else {
+                0.0
+            }),
+            1.0,
+        )
     };
     let count = u32::try_from(values.len()).unwrap_or(u32::MAX);
     let fits = (least..=most).contains(&f64::from(count));

@@ -1,6 +1,6 @@
 //! Which names and addresses are free: a name may be another's address where people sign in by either.
 
-use keyraft_model::{MultiAttributes, User, UserId, text as fold};
+use keyraft_model::{MultiAttributes, User, UserId, text as fold, user_attribute};
 use keyraft_store::{Source, Versioned, users};
 
 use crate::{Error, RealmView};
@@ -18,8 +18,9 @@ pub(super) async fn are_free(
     let first =
         |name: &str| given.get(name).and_then(|values| values.first()).map(|value| fold::lower(value));
     let (settings, of) = (&realm.realm, &realm.realm.id);
-    let email = first("email").filter(|email| !email.is_empty());
-    let username = if settings.registration_email_as_username { email.clone() } else { first("username") };
+    let email = first(user_attribute::EMAIL).filter(|email| !email.is_empty());
+    let username =
+        if settings.registration_email_as_username { email.clone() } else { first(user_attribute::USERNAME) };
     let is_other = |found: Option<Versioned<User>>| found.is_some_and(|user| Some(&user.value.id) != own);
     if let Some(email) = email.filter(|_| !settings.duplicate_emails_allowed) {
         let by_email = users::find_by_email(on, of, &email).await?;

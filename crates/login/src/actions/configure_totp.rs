@@ -11,7 +11,7 @@ use keyraft_crypto::{
     digest,
     otp::{Otp, OtpAlgorithm, OtpKind, OtpParameters},
 };
-use keyraft_model::{Credential, CredentialId, DurationMs, Realm};
+use keyraft_model::{Credential, CredentialId, DurationMs, Realm, action_id, credential_type};
 use keyraft_web::Fields;
 
 use super::{Done, end_others};
@@ -49,7 +49,8 @@ fn parameters(realm: &Realm) -> OtpParameters {
 }
 
 /// What its events say.
-const TOLD: [(&str, &str); 2] = [("credential_type", "otp"), ("custom_required_action", "CONFIGURE_TOTP")];
+const TOLD: [(&str, &str); 2] =
+    [("credential_type", credential_type::OTP), ("custom_required_action", action_id::CONFIGURE_TOTP)];
 
 pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fields) -> Result<Done, Error> {
     let wrong = |key: &str| Done::Again(Notice::Field("totp", key.into(), Vec::new()));
@@ -84,7 +85,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
     }
     let credential = Credential {
         id: CredentialId::random(),
-        kind: "otp".into(),
+        kind: credential_type::OTP.into(),
         user_label: Some(label).filter(|label| !label.is_empty()),
         created_date: journey.now.0,
         secret_data: otp.secret_data(),
@@ -96,7 +97,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
         journey.core().take_otp_step(&realm, user, &credential, &otp, matched).await?;
     }
     journey.core().add_credential(&realm, &user.user.id, &credential).await?;
-    let replaced = journey.credentials.iter().flatten().filter(|held| held.kind == "otp");
+    let replaced = journey.credentials.iter().flatten().filter(|held| held.kind == credential_type::OTP);
     for old in replaced.filter(|_| journey.completion.replaces_otp) {
         let owner = keyraft_core::actor::Actor::user(&realm.realm.id, &user.user.id);
         journey.core().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;

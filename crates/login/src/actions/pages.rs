@@ -3,7 +3,7 @@
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::{UserRecord, required_actions::Action, user_profile::Fault};
-use keyraft_model::MultiAttributes;
+use keyraft_model::{MultiAttributes, user_attribute};
 use keyraft_web::{Messages, Page, layout};
 
 use crate::view::{Notice, client_name, error, frame, texts, unavailable};
@@ -184,7 +184,9 @@ pub(crate) fn profile_fields(
     let mut fields = Vec::new();
     for attribute in profile.attributes().filter(|attribute| profile.may_view(&attribute.name, Editor::User))
     {
-        if (attribute.name == "username" && is_name_fixed) || !attribute.is_selected(Editor::User, &scopes) {
+        if (attribute.name == user_attribute::USERNAME && is_name_fixed)
+            || !attribute.is_selected(Editor::User, &scopes)
+        {
             continue;
         }
         let fault = faults.iter().find(|fault| fault.field == attribute.name);

@@ -1,16 +1,14 @@
 //! `TERMS_AND_CONDITIONS`: read and accepted, or not.
 
 use keyraft_core::{Error, UserRecord};
+use keyraft_model::{action_id, user_attribute};
 use keyraft_web::Fields;
 
 use super::Done;
 use crate::{journey::Journey, protocol::Refused, view::Notice};
 
-/// The user's attribute with the time of acceptance, in Unix seconds; Keycloak's.
-pub(crate) const ATTRIBUTE: &str = "terms_and_conditions";
-
 /// What its events say.
-const TOLD: [(&str, &str); 1] = [("custom_required_action", "TERMS_AND_CONDITIONS")];
+const TOLD: [(&str, &str); 1] = [("custom_required_action", action_id::TERMS_AND_CONDITIONS)];
 
 pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fields) -> Result<Done, Error> {
     if form.has("cancel") {
@@ -26,7 +24,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
     let realm = journey.browser.realm.clone();
     let at = journey.now.secs().to_string();
     let accept = |user: &mut keyraft_model::User| {
-        user.attributes.insert(ATTRIBUTE.to_owned(), vec![at.clone()]);
+        user.attributes.insert(user_attribute::TERMS_ACCEPTED.to_owned(), vec![at.clone()]);
     };
     journey.core().change_user(&realm, &user.user.id, accept).await?;
     journey.event("CUSTOM_REQUIRED_ACTION", None, &TOLD);

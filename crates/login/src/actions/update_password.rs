@@ -3,7 +3,7 @@
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{Error, UserRecord};
 use keyraft_crypto::{Secret, digest};
-use keyraft_model::DurationMs;
+use keyraft_model::{DurationMs, action_id, credential_type};
 use keyraft_web::Fields;
 
 use super::{Done, end_others};
@@ -14,7 +14,7 @@ const REMEMBERED: DurationMs = DurationMs::from_secs(43_200);
 
 /// What its events say.
 const TOLD: [(&str, &str); 2] =
-    [("credential_type", "password"), ("custom_required_action", "UPDATE_PASSWORD")];
+    [("credential_type", credential_type::PASSWORD), ("custom_required_action", action_id::UPDATE_PASSWORD)];
 
 pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fields) -> Result<Done, Error> {
     let new = form.get("password-new").unwrap_or_default();

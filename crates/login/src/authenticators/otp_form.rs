@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{Error, proof::Proof};
+use keyraft_model::credential_type;
 use keyraft_web::{Fields, Page};
 
 use crate::{
@@ -15,7 +16,7 @@ use crate::{
 
 pub(super) fn challenge(journey: &Journey, form: StepForm<'_>) -> Response {
     let stored = journey.credentials.as_deref().unwrap_or_default();
-    let devices = stored.iter().filter(|credential| credential.kind == "otp").enumerate();
+    let devices = stored.iter().filter(|credential| credential.kind == credential_type::OTP).enumerate();
     let mut credentials: Vec<_> = devices
         .map(|(index, credential)| CodeCredential {
             id: credential.id.as_str(),
@@ -59,7 +60,7 @@ pub(super) async fn verify(
         // The Raft log decides last whether the OTP was used before. If it was, no progress may reach the browser.
         let unproven = (journey.tab.clone(), journey.browser.cookies.clone());
         journey.attempt = attempt;
-        let proven = journey.prove(&prompt.execution, Some(&user), "otp").await;
+        let proven = journey.prove(&prompt.execution, Some(&user), credential_type::OTP).await;
         let error = match Box::pin(journey.conclude(proven.map(|()| None))).await {
             Ok(response) => return Ok(Some(response)),
             Err(error) => error,

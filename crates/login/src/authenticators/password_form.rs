@@ -6,6 +6,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, eligibility, proof::Proof};
 use keyraft_crypto::Secret;
+use keyraft_model::credential_type;
 use keyraft_web::{Fields, Page};
 
 use crate::{
@@ -73,6 +74,6 @@ pub(super) async fn check(
         journey.event_about(Some(user), "LOGIN_ERROR", Some("user_disabled"), &[]);
         return journey.page(prompt, Notice::Disabled).await.map(Some);
     }
-    journey.prove(&prompt.execution, Some(user), "password").await?;
+    journey.prove(&prompt.execution, Some(user), credential_type::PASSWORD).await?;
     Ok(None)
 }

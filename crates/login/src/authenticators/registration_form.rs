@@ -7,12 +7,11 @@ mod recaptcha;
 use axum::response::Response;
 use keyraft_core::{Error, registration::FirstPassword, required_actions::Action, user_profile::Fault};
 use keyraft_crypto::Secret;
-use keyraft_model::MultiAttributes;
+use keyraft_model::{MultiAttributes, credential_type, user_attribute};
 use keyraft_web::Fields;
 
 pub(crate) use self::parts::{Parts, Password};
 use crate::{
-    actions::terms,
     flow::{Context, Outcome, Prompt, Refusal},
     journey::Journey,
     view::Notice,
@@ -55,13 +54,16 @@ pub(super) async fn verify(
         faults.extend(password_fault(journey, &values, form, password).await);
     }
     if let Some(invited) = &journey.invited
-        && !values.get("email").and_then(|emails| emails.first()).is_some_and(|email| invited.is_for(email))
+        && !values
+            .get(user_attribute::EMAIL)
+            .and_then(|emails| emails.first())
+            .is_some_and(|email| invited.is_for(email))
     {
         faults.push(fault("email", "invitationEmailMismatch"));
     }
     if parts.asks_terms {
         if form.has("termsAccepted") {
-            values.insert(terms::ATTRIBUTE.to_owned(), vec![journey.now.secs().to_string()]);
+            values.insert(user_attribute::TERMS_ACCEPTED.to_owned(), vec![journey.now.secs().to_string()]);
         } else {
             faults.push(fault("termsAccepted", "termsAcceptanceRequired"));
         }
@@ -71,7 +73,7 @@ pub(super) async fn verify(
     if settings.internationalization_enabled
         && let Some(tag) = form.filled("locale").filter(is_known)
     {
-        values.insert("locale".to_owned(), vec![tag.to_owned()]);
+        values.insert(user_attribute::LOCALE.to_owned(), vec![tag.to_owned()]);
     }
     if !faults.is_empty() {
         return again(journey, prompt, given, faults).await;
@@ -108,7 +110,7 @@ pub(super) async fn verify(
         journey.tab.owed.push(Action::VerifyEmail.alias().to_owned());
     }
     journey.tab.attempted = made.username;
-    let kind = if password.is_some() { "password" } else { "" };
+    let kind = if password.is_some() { credential_type::PASSWORD } else { "" };
     journey.prove(&prompt.execution, user.as_ref(), kind).await?;
     journey.event(
         "REGISTER",
@@ -128,8 +130,10 @@ fn typed(journey: &Journey, form: &Fields) -> MultiAttributes {
     let profile = realm.profile();
     let editable = profile
         .attributes()
-        .filter(|attribute| attribute.may_edit(Editor::User) || attribute.name == "username")
-        .filter(|attribute| !(attribute.name == "username" && realm.realm.registration_email_as_username));
+        .filter(|attribute| attribute.may_edit(Editor::User) || attribute.name == user_attribute::USERNAME)
+        .filter(|attribute| {
+            !(attribute.name == user_attribute::USERNAME && realm.realm.registration_email_as_username)
+        });
     editable
         .map(|attribute| {
             let values = form.all(&attribute.name).map(|value| value.trim().to_owned());

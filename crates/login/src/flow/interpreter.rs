@@ -8,7 +8,7 @@ use keyraft_core::{
     flows::providers::{Authenticator, Config, Configured, Provider},
     required_actions::Action,
 };
-use keyraft_model::Requirement;
+use keyraft_model::{Requirement, credential_type};
 
 use super::{
     Completion, Facts, Progress, Prompt, Refusal, Step,
@@ -318,10 +318,12 @@ impl<'a> Context<'a> {
         self.is_user_known = true;
         let node = &self.tree.nodes[step];
         // Keycloak's `conditional-credential` takes the username form for a use of the password.
-        self.used.extend((node.authenticator() == Some(Authenticator::UsernameForm)).then_some("password"));
+        self.used.extend(
+            (node.authenticator() == Some(Authenticator::UsernameForm)).then_some(credential_type::PASSWORD),
+        );
         if let Some(kind) = node.provider.and_then(|provider| provider.verifies) {
             self.verified.push(step);
-            if matches!(kind, "password" | "otp") {
+            if matches!(kind, credential_type::PASSWORD | credential_type::OTP) {
                 self.used.push(kind);
             }
         }

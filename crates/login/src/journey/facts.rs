@@ -1,7 +1,7 @@
 //! Gathers the facts about the user, the session and the request for the flow interpreter.
 
 use keyraft_core::{policies::password::PasswordPolicy, required_actions::Action};
-use keyraft_model::UnixMs;
+use keyraft_model::{UnixMs, credential_type};
 
 use super::Journey;
 use crate::{
@@ -41,11 +41,17 @@ impl Journey {
     /// The level that the action in `kc_action` needs.
     fn level_of_action(&self, credentials: &[&str]) -> Option<i64> {
         // After the action the level stays for a user who stepped up to it; a first device is no reason to step up.
-        let counts = self.tab.action_status.is_none() || self.tab.proven.values().any(|kind| kind == "otp");
+        let counts = self.tab.action_status.is_none()
+            || self.tab.proven.values().any(|kind| kind == credential_type::OTP);
         if self.request.action.as_deref() != Some(Action::ConfigureTotp.alias()) || !counts {
             return None;
         }
-        levels::to_set_up(Flows::of(&self.browser.realm), &self.flow_alias(), "otp", credentials)
+        levels::to_set_up(
+            Flows::of(&self.browser.realm),
+            &self.flow_alias(),
+            credential_type::OTP,
+            credentials,
+        )
     }
 
     /// The level below which the client gets no code: that of an essential `acr` claim, or the client's minimum.

@@ -6,7 +6,7 @@ use keyraft_core::{
     Error, UserRecord, eligibility,
     flows::providers::{self, Authenticator},
 };
-use keyraft_model::FlowId;
+use keyraft_model::{FlowId, credential_type};
 
 use super::{Journey, fingerprint};
 use crate::{
@@ -16,7 +16,8 @@ use crate::{
 };
 
 /// The credentials that an unknown username is assumed to have, tried in this order until the flow asks for one.
-const ASSUMED: [&[&str]; 2] = [&["password"], &["password", "otp"]];
+const ASSUMED: [&[&str]; 2] =
+    [&[credential_type::PASSWORD], &[credential_type::PASSWORD, credential_type::OTP]];
 
 impl Journey {
     /// The flow's next step. If the flow has succeeded, [`Journey::completion`] is set too.
@@ -169,7 +170,7 @@ impl Journey {
         {
             // Bound to the user: an answer without one would count for any session that is put beside it.
             let user = self.user.clone();
-            self.prove(&prompt.execution, user.as_ref(), "otp").await?;
+            self.prove(&prompt.execution, user.as_ref(), credential_type::OTP).await?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use keyraft_core::Error;
 use keyraft_core::required_actions::Action;
 use keyraft_login::flow::{Flows, levels};
 use keyraft_login::second_factor;
-use keyraft_model::{Credential, CredentialId};
+use keyraft_model::{Credential, CredentialId, credential_type};
 use serde_json::{Map, Value, json};
 
 use super::{Call, MANAGES, READS_PROFILE, Refusal, Reply};
@@ -26,7 +26,7 @@ struct Kind {
 
 const KINDS: [Kind; 2] = [
     Kind {
-        name: "password",
+        name: credential_type::PASSWORD,
         category: "basic-authentication",
         display: "password-display-name",
         help: "password-help-text",
@@ -36,7 +36,7 @@ const KINDS: [Kind; 2] = [
         removable: false,
     },
     Kind {
-        name: "otp",
+        name: credential_type::OTP,
         category: "two-factor",
         display: "otp-display-name",
         help: "otp-help-text",
@@ -139,7 +139,7 @@ pub(super) async fn remove(call: &Call, id: &str) -> Result<Reply, Refusal> {
         .await?;
     let mut told = vec![("credential_type", found.kind.as_str()), ("selected_credential_id", id)];
     told.extend(found.user_label.as_deref().map(|label| ("credential_user_label", label)));
-    if found.kind == "otp" {
+    if found.kind == credential_type::OTP {
         call.event("REMOVE_TOTP", &told);
     }
     call.event("REMOVE_CREDENTIAL", &told);
@@ -150,7 +150,8 @@ pub(super) async fn remove(call: &Call, id: &str) -> Result<Reply, Refusal> {
 async fn is_level_enough(call: &Call, kind: &str) -> Result<bool, Error> {
     let realm = &call.bearer.realm;
     let (session, now) = (call.bearer.session.as_deref(), call.core.sessions.view().await?.now());
-    if kind == "otp" && second_factor::is_out_of_reach(&call.core, realm, session, now).await? {
+    if kind == credential_type::OTP && second_factor::is_out_of_reach(&call.core, realm, session, now).await?
+    {
         return Ok(false);
     }
     let (flows, ages) = (Flows::of(realm), levels::ages(session, now));

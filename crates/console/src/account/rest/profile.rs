@@ -3,15 +3,12 @@
 use std::collections::BTreeMap;
 
 use http::StatusCode;
-use keyraft_core::user_profile::{self, Change, Editor, Fault, UserProfile};
+use keyraft_core::user_profile::{self, Change, Editor, Fault, ROOT, UserProfile};
 use keyraft_core::{Error, federation};
-use keyraft_model::{Group, MultiAttributes, Role};
+use keyraft_model::{Group, MultiAttributes, Role, user_attribute};
 use serde_json::{Map, Value, json};
 
 use super::{Call, MANAGES, READS_GROUPS, READS_PROFILE, Refusal, Reply};
-
-/// Members that every user has; the others are attributes.
-const ROOT: [&str; 4] = ["username", "email", "firstName", "lastName"];
 
 /// Members of Keycloak's `UserRepresentation` of this API.
 const MEMBERS: [&str; 9] = [
@@ -59,11 +56,15 @@ fn metadata(call: &Call, profile: &UserProfile) -> Value {
     };
     let is_read_only = federation::is_read_only(&call.bearer.realm, &call.bearer.user.user);
     for attribute in attributes.iter_mut().filter_map(Value::as_object_mut) {
-        if is_read_only || (profile.guards_email && attribute.get("name") == Some(&"email".into())) {
+        if is_read_only
+            || (profile.guards_email && attribute.get("name") == Some(&user_attribute::EMAIL.into()))
+        {
             attribute.insert("readOnly".into(), true.into());
         }
         // The original says of the address alone that it has no annotations.
-        if attribute.get("name") == Some(&"email".into()) && !attribute.contains_key("annotations") {
+        if attribute.get("name") == Some(&user_attribute::EMAIL.into())
+            && !attribute.contains_key("annotations")
+        {
             attribute.insert("annotations".into(), json!({}));
         }
     }
@@ -100,13 +101,13 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
     let mut faults = as_told_to_owner(checked.as_ref().err().cloned().unwrap_or_default());
     // A login may ask for a first address; a token may not give one.
     if !profile.is_email_fixed(&stored) && profile.is_email_fixed(&wanted) {
-        faults.push(fault("email", "error-user-attribute-read-only"));
+        faults.push(fault(user_attribute::EMAIL, "error-user-attribute-read-only"));
     }
     let is_taken = call.core.is_free(realm, &wanted, Some(&user.id)).await;
     let conflict = match is_taken {
         Ok(()) => None,
         Err(Error::Conflict { what: "email", .. }) => Some(fault("email", "emailExistsMessage")),
-        Err(Error::Conflict { .. }) => Some(fault("username", "usernameExistsMessage")),
+        Err(Error::Conflict { .. }) => Some(fault(user_attribute::USERNAME, "usernameExistsMessage")),
         Err(error) => return Err(error.into()),
     };
     let status = if conflict.is_some() { StatusCode::CONFLICT } else { StatusCode::BAD_REQUEST };
@@ -122,7 +123,7 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
             return Err(Refusal::Body(StatusCode::BAD_REQUEST, told(profile, &as_told_to_owner(faults))));
         }
         Err(Error::Conflict { .. }) => {
-            let taken = [fault("email", "emailExistsMessage")];
+            let taken = [fault(user_attribute::EMAIL, "emailExistsMessage")];
             return Err(Refusal::Body(StatusCode::CONFLICT, told(profile, &taken)));
         }
         Err(error) => return Err(error.into()),
@@ -156,7 +157,7 @@ fn typed(given: &Map<String, Value>, stored: &MultiAttributes) -> MultiAttribute
                 typed.insert(name.to_owned(), texts(value));
             }
             // A name that is not sent stays.
-            None if name == "username" => {
+            None if name == user_attribute::USERNAME => {
                 typed.extend(stored.get(name).map(|values| (name.to_owned(), values.clone())));
             }
             None => {}
@@ -170,11 +171,11 @@ fn as_told_to_owner(faults: Vec<Fault>) -> Vec<Fault> {
     let mut told = Vec::with_capacity(faults.len());
     for found in faults {
         match (found.field.as_str(), found.message.as_str()) {
-            ("email", "error-user-attribute-required") => {
-                told.extend([fault("email", "missingEmailMessage"), found]);
+            (user_attribute::EMAIL, "error-user-attribute-required") => {
+                told.extend([fault(user_attribute::EMAIL, "missingEmailMessage"), found]);
             }
-            ("username", "error-user-attribute-read-only") => {
-                told.extend([found, fault("username", "readOnlyUsernameMessage")]);
+            (user_attribute::USERNAME, "error-user-attribute-read-only") => {
+                told.extend([found, fault(user_attribute::USERNAME, "readOnlyUsernameMessage")]);
             }
             _ => told.push(found),
         }

@@ -1,5 +1,6 @@
 //! The adjustments that Keycloak makes to every imported realm, whatever its version. None changes behaviour.
 
+use keyraft_model::action_id;
 use serde_json::{Value, json};
 
 use crate::{
@@ -71,7 +72,7 @@ fn drop_foreign_scopes(given: &mut Representation) {
 /// Adds the disabled required action `delete_account` and the admin console's locale mapper.
 pub(super) fn after_completion(given: &mut Representation) {
     drop_foreign_scopes(given);
-    contents::add_required_action(given, "delete_account");
+    contents::add_required_action(given, action_id::DELETE_ACCOUNT);
     let mappers = clients::built_in(given, ADMIN_CONSOLE)["protocolMappers"].take();
     if let (Some(console), Value::Array(mappers)) = (clients::find(given, ADMIN_CONSOLE), mappers) {
         for mapper in mappers {

@@ -1,6 +1,6 @@
 //! Converts the deprecated fields and names that Keycloak accepts in a file of any version.
 
-use keyraft_model::Rest;
+use keyraft_model::{Rest, action_id};
 use serde_json::{Value, json};
 
 use crate::{
@@ -10,14 +10,14 @@ use crate::{
 
 /// The required actions whose names are matched without regard to case. Before Keycloak 21 the last was lower case.
 const UPPER_CASE_ACTIONS: [&str; 8] = [
-    "VERIFY_EMAIL",
-    "UPDATE_PROFILE",
-    "CONFIGURE_TOTP",
-    "CONFIGURE_RECOVERY_AUTHN_CODES",
-    "UPDATE_PASSWORD",
-    "VERIFY_PROFILE",
-    "UPDATE_EMAIL",
-    "TERMS_AND_CONDITIONS",
+    action_id::VERIFY_EMAIL,
+    action_id::UPDATE_PROFILE,
+    action_id::CONFIGURE_TOTP,
+    action_id::CONFIGURE_RECOVERY_CODES,
+    action_id::UPDATE_PASSWORD,
+    action_id::VERIFY_PROFILE,
+    action_id::UPDATE_EMAIL,
+    action_id::TERMS_AND_CONDITIONS,
 ];
 
 /// Converts a representation before it is completed.

@@ -1,5 +1,7 @@
 //! The changes that Keycloak makes to a realm when it imports the export of an older version.
 
+use keyraft_model::action_id;
+
 use super::Version;
 use crate::{
     contents::{self, edit, roles, scopes},
@@ -76,7 +78,7 @@ const MIGRATIONS: &[Migration] = &[
     ),
     Migration::new((9, 0, 0), "added the account console and its roles", clients::account_console),
     Migration::new((9, 0, 0), "added the required action update_user_locale", |realm| {
-        contents::add_required_action(realm, "update_user_locale")
+        contents::add_required_action(realm, action_id::UPDATE_USER_LOCALE)
     }),
     Migration::new((18, 0, 0), "added the client scope acr (claim acr)", |realm| scopes::add(realm, "acr"))
         .when(is_before_25),
@@ -95,7 +97,7 @@ const MIGRATIONS: &[Migration] = &[
         .always(),
     Migration::new((24, 0, 0), "added an HS512 key", components::hmac_key).when(is_before_25),
     Migration::new((24, 0, 3), "added the required action delete_credential", |realm| {
-        contents::add_required_action(realm, "delete_credential")
+        contents::add_required_action(realm, action_id::DELETE_CREDENTIAL)
     })
     .when(is_before_25),
     Migration::new((25, 0, 0), "added the client scope basic (claims sub and auth_time)", |realm| {
@@ -113,7 +115,7 @@ const MIGRATIONS: &[Migration] = &[
     })
     .when(is_before_26_7),
     Migration::new((26, 3, 0), "added the required action idp_link", |realm| {
-        contents::add_required_action(realm, "idp_link")
+        contents::add_required_action(realm, action_id::IDP_LINK)
     })
     .when(is_before_26_7),
     Migration::new((26, 4, 0), "pinned the encryption algorithms of SAML clients", clients::saml_encryption),

@@ -1,5 +1,7 @@
 //! Reports required actions, and keys of their configuration, that are not built.
 
+use keyraft_model::action_id;
+
 use super::users::Samples;
 use crate::{
     image::RealmImage,
@@ -25,7 +27,7 @@ pub(super) fn actions(image: &RealmImage, unbuilt: &mut Vec<String>, ignored: &m
             }
         } else if action.default_action {
             unbuilt.push(format!("the required action {alias:?} is a default and is not built"));
-        } else if alias == "UPDATE_EMAIL" {
+        } else if alias == action_id::UPDATE_EMAIL {
             unbuilt
                 .push(format!("the required action {alias:?} is not built; users cannot change their email"));
         }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use keyraft_model::credential_type;
+
 use super::{FEW, Report, actions, integrations};
 use crate::{
     federation,
@@ -67,12 +69,17 @@ impl Tally {
         self.total += 1;
         if let Some(link) = federation::link(user) {
             add(&mut self.linked, link);
-            if image.password.is_some() || image.credentials.iter().any(|one| one.kind == "password") {
+            if image.password.is_some()
+                || image.credentials.iter().any(|one| one.kind == credential_type::PASSWORD)
+            {
                 add(&mut self.linked_with_password, link);
             }
         }
         for credential in &image.credentials {
-            if !matches!(credential.kind.as_str(), "password" | "password-history" | "otp") {
+            if !matches!(
+                credential.kind.as_str(),
+                credential_type::PASSWORD | credential_type::PASSWORD_HISTORY | credential_type::OTP
+            ) {
                 add(&mut self.credentials, &credential.kind);
             }
             for name in credential.rest.keys() {

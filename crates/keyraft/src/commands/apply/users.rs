@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use anyhow::{Context as _, ensure};
 use http::{Method, StatusCode};
 use keyraft_core::import::preview::check_passwords;
+use keyraft_model::{action_id, user_attribute};
 use serde_json::{Value, json};
 
 use super::{
@@ -24,7 +25,6 @@ use super::{
 const BATCH: usize = 100;
 /// The user profile's attributes that are fields of a user.
 const NAMES: [&str; 3] = ["email", "firstName", "lastName"];
-const UPDATE_PASSWORD: &str = "UPDATE_PASSWORD";
 
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let section = pass.realm.at("users");
@@ -173,7 +173,7 @@ async fn comparable(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::R
         // The action that a temporary password implies stays until the user has changed the password.
         let is_temporary =
             list(&user["credentials"]).iter().any(|credential| credential["temporary"] == true);
-        actions.extend(current.iter().filter(|alias| is_temporary && **alias == UPDATE_PASSWORD));
+        actions.extend(current.iter().filter(|alias| is_temporary && **alias == action_id::UPDATE_PASSWORD));
         wanted["requiredActions"] = json!(actions);
     }
     if !diff::covers(&wanted, has) {
@@ -184,7 +184,8 @@ async fn comparable(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::R
                 Some(attribute) => strings(&attribute["permissions"]["edit"]).contains(&"admin"),
                 None => matches!(text(&profile, "unmanagedAttributePolicy"), "ENABLED" | "ADMIN_EDIT"),
             };
-            let is_kept = is_editable || name == "locale" && has["attributes"].get(name).is_some();
+            let is_kept =
+                is_editable || name == user_attribute::LOCALE && has["attributes"].get(name).is_some();
             hidden.extend((!is_kept).then(|| name.to_owned()));
             is_kept
         };

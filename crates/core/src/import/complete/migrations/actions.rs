@@ -1,5 +1,6 @@
 //! Migrations of required actions.
 
+use keyraft_model::action_id;
 use serde_json::Value;
 
 use crate::{contents::edit, image::Representation};
@@ -21,7 +22,7 @@ pub(super) fn priorities_by_name(realm: &mut Representation) -> bool {
 pub(super) fn verify_email_first(realm: &mut Representation) -> bool {
     let priority = |action: &Representation| action.get("priority").and_then(Value::as_i64).unwrap_or(0);
     let taken: Vec<_> = edit::each(realm, ACTIONS).map(|action| priority(action)).collect();
-    let own = ["VERIFY_EMAIL", "CONFIGURE_TOTP", "UPDATE_PASSWORD"]
+    let own = [action_id::VERIFY_EMAIL, action_id::CONFIGURE_TOTP, action_id::UPDATE_PASSWORD]
         .map(|alias| edit::named(realm, ACTIONS, "alias", alias).map(|action| priority(action)));
     let Some(after) = own[0] else { return false };
     let free: Vec<i64> = if own == [Some(50), Some(10), Some(30)] {
@@ -31,7 +32,7 @@ pub(super) fn verify_email_first(realm: &mut Representation) -> bool {
         (after.saturating_add(1)..i64::MAX).filter(|priority| !taken.contains(priority)).take(2).collect()
     };
     let (mut free, mut changed) = (free.into_iter(), false);
-    for alias in ["CONFIGURE_TOTP", "UPDATE_PASSWORD"] {
+    for alias in [action_id::CONFIGURE_TOTP, action_id::UPDATE_PASSWORD] {
         if let Some(action) = edit::named(realm, ACTIONS, "alias", alias)
             && let Some(priority) = free.next()
         {
