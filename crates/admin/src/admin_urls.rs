@@ -111,14 +111,13 @@ fn addresses(client: &Client) -> Vec<String> {
     } else {
         url.to_owned()
     };
-    let nodes = client.rest.get("registeredNodes").and_then(Value::as_object);
-    let nodes: Vec<&String> = nodes.into_iter().flatten().map(|(node, _)| node).collect();
+    let nodes: Vec<&str> = client.registered_nodes().collect();
     if nodes.is_empty() {
         return vec![url];
     }
     // Keycloak's placeholder for the host of whichever node.
     let plain = url.replace("${application.session.host}", "node");
-    let at = |node: &&String| {
+    let at = |node: &&str| {
         let mut url = Url::parse(&plain).ok()?;
         url.set_host(Some(node)).ok()?;
         Some(url.to_string())

@@ -1,8 +1,9 @@
 //! `clients/{id}/nodes`: nodes of a client that reported themselves. None is called.
 
+use keyraft_core::Error as CoreError;
 use serde_json::Value;
 
-use crate::{authentication::flows::may_be_alias, context::Context, error::Error, json::Fault, reply::Reply};
+use crate::{context::Context, error::Error, json::Fault, reply::Reply};
 
 /// `POST …`.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
@@ -13,17 +14,24 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     };
     let node = given.get("node").and_then(Value::as_str);
     let node = node.ok_or_else(|| Error::plain("Node not found in params"))?;
-    may_be_alias(node)?;
-    cx.core.add_client_node(&cx.realm, &view, node).await?;
+    cx.core.add_client_node(&cx.actor, &cx.realm, &view.client, node).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE …/{node}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    if cx.core.remove_client_node(&cx.realm, &view, cx.parameter("node")).await? {
-        Ok(Reply::Nothing)
-    } else {
-        Err(Error::not_found("Client does not have node "))
+    cx.core
+        .remove_client_node(&cx.actor, &cx.realm, &view.client, cx.parameter("node"))
+        .await
+        .map_err(refused)?;
+    Ok(Reply::Nothing)
+}
+
+fn refused(error: CoreError) -> Error {
+    match error {
+        CoreError::Invalid { field, rule } if field == "host" => Error::plain(rule),
+        CoreError::NotFound("node") => Error::not_found("Client does not have node "),
+        other => other.into(),
     }
 }

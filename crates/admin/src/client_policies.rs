@@ -1,72 +1,28 @@
-//! `client-policies`, their checks of client operations, and the list of client registration policies.
+//! `client-policies`, and the list of client registration policies.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError,
-    client_policies::{self, Effects, Event, Source, Updater, Violation},
-    components,
-};
-use keyraft_model::Client;
+use keyraft_core::{Error as CoreError, components, input::Input};
+use keyraft_model::client_policy::PolicyList;
 use serde_json::{Value, json};
 
-use crate::{
-    components::property,
-    context::{Context, told},
-    error::Error,
-    json::{Fault, Object},
-    reply::Reply,
-    server_info,
-};
+use crate::{components::property, context::Context, error::Error, reply::Reply, server_info};
 
 /// `providerType` of policies of client registration.
 const REGISTRATION: &str = "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy";
 
-impl From<Violation> for Error {
-    fn from(violation: Violation) -> Self {
-        Self::Described(StatusCode::BAD_REQUEST, violation.error, violation.description)
-    }
-}
-
-/// The caller of a client creation or update, as conditions see it.
-pub(crate) async fn updater(cx: &Context) -> Result<Updater, Error> {
-    let (source, server_url) = (Source::AdminApi(&cx.principal), cx.origin.realm_base(&cx.realm.realm));
-    Ok(cx.core.client_updater(&cx.realm, source, cx.origin.client_ip, server_url).await?)
-}
-
-/// Runs the policies on a representation that creates a client or updates `stored`, and lets them change it.
-pub(crate) async fn check_change(
-    cx: &Context,
-    stored: Option<&Client>,
-    given: &mut Object,
-) -> Result<(), Error> {
-    if cx.realm.client_policies().is_empty() {
-        return Ok(());
-    }
-    let updater = updater(cx).await?;
-    updater.check_proposal(&cx.realm, stored, given)?;
-    // The admin event records what was stored, including what executors configured.
-    told("ClientRepresentation", || Value::Object(given.clone()));
-    Ok(updater.check_result(&cx.realm, stored, given)?)
-}
-
-/// Runs the policies before a client is read or deleted.
-pub(crate) fn check_access(cx: &Context, event: Event<'_>, client: &Client) -> Result<(), Error> {
-    let context = client_policies::Context::new(&cx.realm, event, Some(client));
-    Ok(cx.realm.client_policies().run(&context, &mut Effects::default())?)
-}
-
 /// `GET client-policies/policies`.
 pub(crate) async fn policies(cx: Context) -> Result<Reply, Error> {
-    kept(&cx, "clientPolicies", "policies", "include-global-policies", "globalPolicies")
+    kept(&cx, PolicyList::Policies, "include-global-policies", "globalPolicies")
 }
 
 /// `GET client-policies/profiles`.
 pub(crate) async fn profiles(cx: Context) -> Result<Reply, Error> {
-    kept(&cx, "clientProfiles", "profiles", "include-global-profiles", "globalProfiles")
+    kept(&cx, PolicyList::Profiles, "include-global-profiles", "globalProfiles")
 }
 
-fn kept(cx: &Context, member: &str, list: &str, flag: &str, global: &str) -> Result<Reply, Error> {
-    let stored = cx.realm.realm.rest.get(member).and_then(|kept| kept.get(list)).cloned();
+fn kept(cx: &Context, kind: PolicyList, flag: &str, global: &str) -> Result<Reply, Error> {
+    let (member, list) = (kind.field(), kind.name());
+    let stored = cx.realm.realm.stored_policy_list(kind).and_then(|kept| kept.get(list)).cloned();
     let mut shown = json!({});
     shown[list] = stored.unwrap_or_else(|| json!([]));
     if cx.query.flag(flag) == Some(true) {
@@ -79,11 +35,8 @@ fn kept(cx: &Context, member: &str, list: &str, flag: &str, global: &str) -> Res
     Err(Error::Described(StatusCode::INTERNAL_SERVER_ERROR, "unknown_error", damaged))
 }
 
-fn given(cx: &Context, class: &str, nothing: &str) -> Result<Object, Error> {
-    match cx.object(class) {
-        Err(Error::Body(Fault::Empty)) => Err(Error::message(nothing)),
-        read => read,
-    }
+fn given<I: Input>(cx: &Context, nothing: &str) -> Result<I, Error> {
+    cx.input().map_err(|error| error.of_nothing(|| Error::message(nothing)))
 }
 
 fn refused(error: CoreError) -> Error {
@@ -95,15 +48,15 @@ fn refused(error: CoreError) -> Error {
 
 /// `PUT client-policies/policies`.
 pub(crate) async fn set_policies(cx: Context) -> Result<Reply, Error> {
-    let given = given(&cx, "ClientPoliciesRepresentation", "Passing null clientPolicies not allowed")?;
-    cx.core.set_client_policies(&cx.realm, &given).await.map_err(refused)?;
+    let given = given(&cx, "Passing null clientPolicies not allowed")?;
+    cx.core.set_client_policies(&cx.actor, &cx.realm, &given).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
 
 /// `PUT client-policies/profiles`.
 pub(crate) async fn set_profiles(cx: Context) -> Result<Reply, Error> {
-    let given = given(&cx, "ClientProfilesRepresentation", "Passing null clientProfiles not allowed")?;
-    cx.core.set_client_profiles(&cx.realm, &given).await.map_err(refused)?;
+    let given = given(&cx, "Passing null clientProfiles not allowed")?;
+    cx.core.set_client_profiles(&cx.actor, &cx.realm, &given).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
 

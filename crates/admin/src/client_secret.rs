@@ -1,27 +1,15 @@
 //! What a client proves itself with, and its service account.
 
-use keyraft_core::realms::MASKED;
 use serde_json::json;
 
-use crate::{
-    client_policies,
-    context::{Context, told},
-    error::Error,
-    reply::Reply,
-    representation,
-};
+use crate::{context::Context, error::Error, reply::Reply, representation};
 
 /// `GET …/client-secret`. A secret that opens more authority than the caller has is masked.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let client = &view.client;
-    if client.public_client {
-        return Ok(Reply::Json(json!({"type": "secret"})));
-    }
-    let covers = cx.core.has_all_permissions_of_client(&cx.realm, client, &cx.actor).await?;
-    Ok(Reply::Json(match &client.secret {
+    let visible = cx.core.visible_client(&cx.actor, &cx.realm, &view.client).await?;
+    Ok(Reply::Json(match visible.client.secret {
         None => json!({"type": "secret"}),
-        Some(_) if !covers => json!({"type": "secret", "value": MASKED}),
         Some(secret) => json!({"type": "secret", "value": secret}),
     }))
 }
@@ -29,9 +17,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `POST …/client-secret`: a new one.
 pub(crate) async fn regenerate(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    told("*", || json!({"type": "secret", "value": MASKED}));
-    client_policies::updater(&cx).await?.check_new_secret(&cx.realm, &view.client)?;
-    let secret = cx.core.renew_client_secret(&cx.realm, &view, &cx.actor).await?;
+    let secret = cx.core.renew_client_secret(&cx.actor, &cx.realm, &view).await?;
     Ok(Reply::Json(json!({"type": "secret", "value": secret})))
 }
 
@@ -44,8 +30,7 @@ pub(crate) async fn rotated(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/client-secret/rotated`.
 pub(crate) async fn drop_rotated(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    told("*", || json!({"type": "secret", "value": MASKED}));
-    cx.core.drop_rotated_secret(&cx.realm, &view.client.id).await?;
+    cx.core.drop_rotated_secret(&cx.actor, &cx.realm, &view).await?;
     Ok(Reply::Nothing)
 }
 

@@ -1,9 +1,12 @@
 //! What a role includes.
 
-use keyraft_core::RolesOf;
-use keyraft_model::{ClientUuid, Role, RoleId};
+use keyraft_core::{RolesOf, role_lists::RoleList, roles::RoleInput};
+use keyraft_model::{ClientUuid, Role};
 
-use crate::{context::Context, error::Error, json, reply::Reply, representation, roles::found};
+use crate::{
+    context::Context, error::Error, json, reply::Reply, representation, role_mappings::listed_roles,
+    roles::found,
+};
 
 fn included<'a>(cx: &'a Context, role: &'a Role) -> impl Iterator<Item = &'a Role> {
     role.composites.iter().filter_map(|id| cx.realm.roles.find(id))
@@ -39,8 +42,8 @@ pub(crate) async fn client(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let body = read(&cx)?;
     let role = found(&cx, true).await?;
-    let added = listed(&cx, &body?)?;
-    cx.core.give_roles(&cx.realm, RolesOf::Role(&role.id), &added, &cx.actor).await?;
+    let list = RoleList { holder: RolesOf::Role(&role.id), client: None };
+    cx.core.give_roles(&cx.actor, &cx.realm, list, &body?).await?;
     Ok(Reply::Nothing)
 }
 
@@ -48,31 +51,15 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let body = read(&cx)?;
     let role = found(&cx, true).await?;
-    let removed = listed(&cx, &body?)?;
-    cx.core.take_roles(&cx.realm, RolesOf::Role(&role.id), &removed, &cx.actor).await?;
+    let list = RoleList { holder: RolesOf::Role(&role.id), client: None };
+    cx.core.take_roles(&cx.actor, &cx.realm, list, &body?).await?;
     Ok(Reply::Nothing)
 }
 
 /// The body: whether it reads is told before the role is looked for, and that there is none afterwards.
-fn read(cx: &Context) -> Result<Result<Vec<json::Object>, Error>, Error> {
-    match cx.role_list() {
+fn read(cx: &Context) -> Result<Result<Vec<RoleInput>, Error>, Error> {
+    match listed_roles(cx) {
         Err(Error::Body(fault)) if fault != json::Fault::Empty => Err(Error::Body(fault)),
         read => Ok(read),
     }
-}
-
-/// The roles that a body lists by id, or else by name: in the client `containerId` if that is given, or in the realm.
-fn listed(cx: &Context, listed: &[json::Object]) -> Result<Vec<RoleId>, Error> {
-    let find = |given: &json::Object| {
-        if let Some(id) = json::text(given, "id") {
-            return cx.realm.roles.find(&RoleId::from(id));
-        }
-        let client = json::text(given, "containerId").filter(|id| *id != cx.realm.realm.id.as_str());
-        if client.is_none() && given.get("clientRole").is_some_and(|flag| *flag == true) {
-            return None;
-        }
-        cx.realm.roles.find_by_name(client.map(ClientUuid::from).as_ref(), json::text(given, "name")?)
-    };
-    let found = listed.iter().map(|given| find(given).map(|role| role.id.clone()));
-    found.map(|id| id.ok_or_else(|| Error::not_found("Could not find composite role"))).collect()
 }

@@ -9,7 +9,7 @@ use keyraft_core::{
     actor::{Actor, Permission, Principal},
     input::Input,
 };
-use keyraft_model::{ClientUuid, GroupId, Role, RoleId, ScopeId, UserId};
+use keyraft_model::{ClientUuid, GroupId, ScopeId, UserId};
 use keyraft_oidc::Oidc;
 use keyraft_web::RequestOrigin;
 use serde_json::Value;
@@ -194,36 +194,5 @@ impl Context {
     ) -> Result<&keyraft_model::ClientScope, Error> {
         let id = ScopeId::from(self.parameter(variable));
         self.realm.scopes.get(&id).ok_or_else(|| Error::not_found(sentence))
-    }
-
-    /// The roles that a body lists, as they come.
-    ///
-    /// # Errors
-    /// 400 for a body that does not read, or that has `null` in it.
-    pub(crate) fn role_list(&self) -> Result<Vec<json::Object>, Error> {
-        let listed = self.list("RoleRepresentation")?.into_iter().map(|given| match given {
-            Value::Object(given) => Ok(given),
-            _ => Err(Error::confused()),
-        });
-        listed.collect()
-    }
-
-    /// The roles of the container that a body lists by id, by name or by both.
-    ///
-    /// # Errors
-    /// 400 for a body that does not read; 404 unless all that is given of a role matches one of the container.
-    pub(crate) fn listed_roles(&self, container: Option<&ClientUuid>) -> Result<Vec<RoleId>, Error> {
-        let listed = self.role_list()?;
-        let found = listed.iter().map(|given| {
-            let name = json::text(given, "name");
-            let role = match json::text(given, "id") {
-                Some(id) => self.realm.roles.find(&RoleId::from(id)),
-                None => name.and_then(|name| self.realm.roles.find_by_name(container, name)),
-            };
-            let is_same =
-                |role: &&Role| role.client.as_ref() == container && name.is_none_or(|name| role.name == name);
-            role.filter(is_same).map(|role| role.id.clone()).ok_or_else(|| Error::not_found("Role not found"))
-        });
-        found.collect()
     }
 }

@@ -139,6 +139,10 @@ fn refused(error: &keyraft_core::Error) -> (StatusCode, Value) {
             let sentence = violation.sentence();
             (StatusCode::BAD_REQUEST, json!({"error": violation.key, "error_description": sentence}))
         }
+        E::ClientPolicy(violation) => (
+            StatusCode::BAD_REQUEST,
+            json!({"error": violation.error, "error_description": violation.description}),
+        ),
         E::Profile(faults) => (StatusCode::BAD_REQUEST, profile(faults)),
         E::Busy | E::Unavailable(_) => {
             let again = "The server cannot answer now, try again later";

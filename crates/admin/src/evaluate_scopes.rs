@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{ClientView, actor::Permission};
+use keyraft_core::ClientView;
 use keyraft_model::{ClientUuid, ProtocolMapper, Role, RoleId, UserId};
 use keyraft_oidc::{
     example::{Case, Example, example},
@@ -31,8 +31,7 @@ pub(crate) async fn userinfo(cx: Context) -> Result<Reply, Error> {
 async fn shown(cx: &Context, kind: Example) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let user = cx.query.filled("userId").ok_or_else(|| Error::not_found("No userId provided"))?;
-    cx.require(Permission::ViewUsers)?;
-    let user = cx.core.user(&cx.realm, &UserId::from(user)).await?;
+    let user = cx.core.example_token_user(&cx.actor, &cx.realm, &client.client, &UserId::from(user)).await?;
     let user = user.ok_or_else(|| Error::not_found("No user found"))?;
     let case = Case {
         realm: &cx.realm,

@@ -1,31 +1,21 @@
 //! `clients-initial-access`, and a client's registration access token.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, initial_access, initial_access::Introduced};
-use serde_json::{Value, json};
+use keyraft_core::{Error as CoreError, clients};
+use serde_json::json;
 
-use crate::{
-    context::{Context, told},
-    error::Error,
-    json::Fault,
-    reply::Reply,
-    representation::{self, Reach},
-};
+use crate::{context::Context, error::Error, reply::Reply, representation};
 
 /// `GET clients-initial-access`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(initial_access::list(&cx.realm.realm).cloned().collect()))
+    Ok(Reply::Json(json!(cx.realm.realm.initial_access_tokens())))
 }
 
 /// `POST clients-initial-access`: the token is told this once.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let given = match cx.object("ClientInitialAccessCreatePresentation") {
-        Err(Error::Body(Fault::Empty)) => return Err(Error::confused()),
-        read => read?,
-    };
-    let issuer = cx.origin.issuer(&cx.realm.realm);
-    let made = cx.core.create_initial_access(&cx.realm, &issuer, &given).await;
-    let (mut entry, token) = made.map_err(|error| match error {
+    let input = cx.input().map_err(|error| error.of_nothing(Error::confused))?;
+    let made = cx.core.create_initial_access(&cx.actor, &cx.realm, &input).await;
+    let (entry, token) = made.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "count" => {
             Error::Described(StatusCode::BAD_REQUEST, "Invalid value for count", rule)
         }
@@ -34,29 +24,23 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
         }
         other => other.into(),
     })?;
-    let address = cx.below(initial_access::id(&entry));
-    entry.shift_insert(1, "token".to_owned(), json!(token));
-    Ok(Reply::CreatedJson(address, entry.into()))
+    let mut shown = representation::plain(&entry);
+    shown.shift_insert(1, "token".to_owned(), json!(token));
+    Ok(Reply::CreatedJson(cx.below(&entry.id), shown.into()))
 }
 
 /// `DELETE clients-initial-access/{id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    cx.core.delete_initial_access(&cx.realm, cx.parameter("id")).await?;
+    cx.core.delete_initial_access(&cx.actor, &cx.realm, cx.parameter("id")).await?;
     Ok(Reply::Nothing)
 }
 
 /// `POST clients/{id}/registration-access-token`: a new one, told this once.
 pub(crate) async fn registration_token(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let issuer = cx.origin.issuer(&cx.realm.realm);
-    let reach = Reach { covers: false, is_management: false };
-    let mut shown = representation::client(&cx.realm, &view.client, &cx.actor, reach);
+    let (client, token) = cx.core.renew_registration_token(&cx.actor, &cx.realm, &view.client).await?;
+    let mut shown = clients::representation(&cx.realm, &client);
     shown.shift_remove("access");
-    told("ClientRepresentation", || Value::Object(shown.clone()));
-    let token = cx
-        .core
-        .renew_registration_token(&cx.realm, &view, &issuer, Introduced::Authenticated, &cx.actor)
-        .await?;
     let place = shown.keys().position(|name| name == "redirectUris").unwrap_or(shown.len());
     shown.shift_insert(place, "registrationAccessToken".to_owned(), json!(token));
     Ok(Reply::Json(shown.into()))

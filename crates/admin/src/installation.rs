@@ -3,7 +3,8 @@
 use std::fmt::Write as _;
 
 use http::StatusCode;
-use keyraft_core::{ClientView, RealmView, realms::MASKED};
+use keyraft_core::RealmView;
+use keyraft_model::Client;
 use keyraft_web::RequestOrigin;
 use serde_json::{Map, Value, json};
 
@@ -58,8 +59,8 @@ const MODULE: &str = "WAR MODULE NAME.war";
 /// `GET …`. A secret that opens more authority than the caller has is masked.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    let covers = cx.core.has_all_permissions_of_client(&cx.realm, &client.client, &cx.actor).await?;
-    let settings = settings(&cx.realm, &cx.origin, &client, covers);
+    let visible = cx.core.visible_client(&cx.actor, &cx.realm, &client.client).await?;
+    let settings = settings(&cx.realm, &cx.origin, &visible.client);
     if let Some(format) = FORMATS.iter().find(|format| format.id == cx.parameter("providerId")) {
         return Ok(Reply::PlainText((format.write)(&settings)));
     }
@@ -72,14 +73,9 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     }
 }
 
-/// Settings of an adapter for OpenID Connect; the secret is masked for whom does not cover the client.
-pub(crate) fn settings(
-    of: &RealmView,
-    origin: &RequestOrigin,
-    view: &ClientView,
-    covers: bool,
-) -> Map<String, Value> {
-    let (realm, client) = (&of.realm, &view.client);
+/// The settings of an OpenID Connect adapter, for a client whose credentials are already masked.
+pub(crate) fn settings(of: &RealmView, origin: &RequestOrigin, client: &Client) -> Map<String, Value> {
+    let realm = &of.realm;
     let mut settings = Map::new();
     let mut put = |name: &str, value: Value| drop(settings.insert(name.to_owned(), value));
     put("realm", json!(realm.realm));
@@ -97,7 +93,7 @@ pub(crate) fn settings(
         put("public-client", json!(true));
     }
     if client.is_confidential() {
-        put("credentials", credentials(view, covers));
+        put("credentials", credentials(client));
     }
     if has_roles {
         put("use-resource-role-mappings", json!(true));
@@ -106,13 +102,8 @@ pub(crate) fn settings(
     settings
 }
 
-fn credentials(view: &ClientView, covers: bool) -> Value {
-    let client = &view.client;
-    let secret = match client.secret.as_deref() {
-        Some(secret) if covers => secret,
-        Some(_) => MASKED,
-        None => "",
-    };
+fn credentials(client: &Client) -> Value {
+    let secret = client.secret.as_deref().unwrap_or_default();
     match client.client_authenticator_type.as_str() {
         "client-jwt" => json!({"jwt": {
             "client-key-password": "REPLACE WITH THE KEY PASSWORD IN KEYSTORE",

@@ -3,14 +3,13 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    mappers::{MapperOwner, TYPES, mapper_of},
+    input::Input,
+    mappers::{MapperInput, MapperOwner},
 };
 use keyraft_model::ProtocolMapper;
 use serde_json::Value;
 
-use crate::{
-    context::Context, error::Error, json, json::Object, reply::Reply, representation::effective_mapper,
-};
+use crate::{context::Context, error::Error, reply::Reply, representation::effective_mapper};
 
 async fn owner(cx: &Context) -> Result<MapperOwner, Error> {
     if cx.parameters.contains_key("client-uuid") {
@@ -48,38 +47,33 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `POST …/models`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let owner = owner(&cx).await?;
-    let given = cx.object("ProtocolMapperRepresentation")?;
-    let mapper = new_mapper(&given)?;
-    let id = mapper.id.clone();
-    cx.core.add_mappers(&cx.realm, &owner, &[mapper], &cx.actor).await?;
+    let id = cx.core.add_mapper(&cx.actor, &cx.realm, &owner, &cx.input()?).await.map_err(refused)?;
     Ok(cx.created(&id))
 }
 
-/// A mapper of a known type. Keycloak's database refuses one without a name or protocol as a duplicate.
-fn new_mapper(given: &Object) -> Result<ProtocolMapper, Error> {
-    known(given)?;
-    mapper_of(given).map_err(|error| match error {
+/// Keycloak's database refuses a mapper without a name or protocol as a duplicate.
+fn refused(error: CoreError) -> Error {
+    match error {
+        CoreError::NotFound("protocol mapper provider") => {
+            Error::not_found("ProtocolMapper provider not found")
+        }
         CoreError::Invalid { field, .. } if field == "name" || field == "protocol" => Error::duplicate(),
         other => other.into(),
-    })
-}
-
-fn known(given: &Object) -> Result<(), Error> {
-    let kind = json::text(given, "protocolMapper").unwrap_or_default();
-    if TYPES.contains(&kind) { Ok(()) } else { Err(Error::not_found("ProtocolMapper provider not found")) }
+    }
 }
 
 /// `POST …/add-models`: all or none.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let owner = owner(&cx).await?;
-    let listed = cx.list("ProtocolMapperRepresentation")?;
-    let mappers: Result<Vec<_>, _> = listed.iter().filter_map(Value::as_object).map(new_mapper).collect();
-    cx.core.add_mappers(&cx.realm, &owner, &mappers?, &cx.actor).await.map_err(|error| match error {
+    let listed = cx.list(MapperInput::CLASS)?;
+    let inputs = listed.iter().filter_map(Value::as_object).cloned().map(MapperInput::from_object);
+    let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
+    cx.core.add_mappers(&cx.actor, &cx.realm, &owner, &inputs).await.map_err(|error| match error {
         CoreError::Conflict { .. } => {
             let sentence = "Protocol mapper name must be unique per protocol".to_owned();
             Error::Described(StatusCode::CONFLICT, "conflict", sentence)
         }
-        other => other.into(),
+        other => refused(other),
     })?;
     Ok(Reply::Nothing)
 }
@@ -91,12 +85,12 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     if !mappers.iter().any(|mapper| mapper.id == id) {
         return Err(unknown());
     }
-    let given = cx.object("ProtocolMapperRepresentation")?;
-    known(&given)?;
-    if json::text(&given, "id") != Some(id) {
-        return Err(Error::plain("The mapper's id does not match the path"));
-    }
-    cx.core.update_mapper(&cx.realm, &owner, id, &given, &cx.actor).await?;
+    cx.core.update_mapper(&cx.actor, &cx.realm, &owner, id, &cx.input()?).await.map_err(
+        |error| match error {
+            CoreError::Invalid { field, rule } if field == "id" => Error::plain(rule),
+            other => refused(other),
+        },
+    )?;
     Ok(Reply::Nothing)
 }
 
@@ -107,7 +101,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     if !mappers.iter().any(|mapper| mapper.id == id) {
         return Err(unknown());
     }
-    cx.core.remove_mapper(&cx.realm, &owner, id).await?;
+    cx.core.remove_mapper(&cx.actor, &cx.realm, &owner, id).await?;
     Ok(Reply::Nothing)
 }
 

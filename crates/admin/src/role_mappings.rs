@@ -1,16 +1,12 @@
 //! Role mappings of users and groups.
 
-use keyraft_core::{RolesOf, authz};
-use keyraft_model::{ClientUuid, GroupId, Role, RoleId, UserId};
-use serde_json::{Map, json};
-
-use crate::{
-    context::{Context, told},
-    error::Error,
-    organizations,
-    reply::Reply,
-    representation,
+use keyraft_core::{
+    Error as CoreError, RolesOf, authz, input::Input, role_lists::RoleList, roles::RoleInput,
 };
+use keyraft_model::{ClientUuid, GroupId, Role, RoleId, UserId};
+use serde_json::{Map, Value, json};
+
+use crate::{context::Context, error::Error, organizations, reply::Reply, representation};
 
 /// Who holds the roles.
 enum Holder {
@@ -118,23 +114,48 @@ pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
 
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let (held, container) = (held(&cx).await?, container(&cx).await?);
-    let roles = cx.listed_roles(container.as_ref())?;
-    cx.core.give_roles(&cx.realm, held.holder.list(), &roles, &cx.actor).await?;
-    Ok(Reply::Nothing)
+    give(&cx, RoleList { holder: held.holder.list(), client: container.as_ref() }).await
 }
 
 /// Without a body everything of the container is taken away.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let (held, container) = (held(&cx).await?, container(&cx).await?);
-    let roles = if cx.body.is_empty() {
-        let roles = in_container(&cx, &held.given, container.as_ref());
-        told("*", || representation::roles(&cx.realm, roles.iter().copied(), true));
-        roles.into_iter().map(|role| role.id.clone()).collect()
-    } else {
-        cx.listed_roles(container.as_ref())?
-    };
-    cx.core.take_roles(&cx.realm, held.holder.list(), &roles, &cx.actor).await?;
+    take(&cx, RoleList { holder: held.holder.list(), client: container.as_ref() }).await
+}
+
+/// Adds the roles in the body to a list of role mappings or scope mappings.
+pub(crate) async fn give(cx: &Context, list: RoleList<'_>) -> Result<Reply, Error> {
+    cx.core.give_roles(&cx.actor, &cx.realm, list, &listed_roles(cx)?).await.map_err(refused)?;
     Ok(Reply::Nothing)
+}
+
+/// Removes the roles in the body from such a list, or all roles if there is no body.
+pub(crate) async fn take(cx: &Context, list: RoleList<'_>) -> Result<Reply, Error> {
+    if cx.body.is_empty() {
+        cx.core.take_all_roles(&cx.actor, &cx.realm, list).await?;
+    } else {
+        cx.core.take_roles(&cx.actor, &cx.realm, list, &listed_roles(cx)?).await.map_err(refused)?;
+    }
+    Ok(Reply::Nothing)
+}
+
+/// The body as a list of role references.
+///
+/// # Errors
+/// 400 for a body that does not parse, or that contains `null`.
+pub(crate) fn listed_roles(cx: &Context) -> Result<Vec<RoleInput>, Error> {
+    let listed = cx.list(RoleInput::CLASS)?.into_iter().map(|role| match role {
+        Value::Object(role) => Ok(RoleInput::from_object(role)?),
+        _ => Err(Error::confused()),
+    });
+    listed.collect()
+}
+
+fn refused(error: CoreError) -> Error {
+    match error {
+        CoreError::NotFound("role") => Error::not_found("Role not found"),
+        other => other.into(),
+    }
 }
 
 /// Both containers have the same operations; the path says which one is meant.

@@ -3,10 +3,10 @@
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, actor::Permission};
 use keyraft_model::{ClientUuid, Role, RoleId, text};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::{
-    context::{Context, told},
+    context::Context,
     error::Error,
     groups::client_ids,
     query::DEFAULT_MAX,
@@ -39,9 +39,6 @@ pub(crate) async fn found(cx: &Context, write: bool) -> Result<Role, Error> {
         {
             return Err(Error::forbidden());
         }
-        if role.client.is_some() {
-            crate::context::audit::about(Some("CLIENT_ROLE"));
-        }
         return Ok(role.clone());
     }
     let container = container(cx).await?;
@@ -70,8 +67,8 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 /// `POST roles`: `Location` ends in the name.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let container = container(&cx).await?;
-    let given = cx.object("RoleRepresentation")?;
-    let made = cx.core.create_role(&cx.realm, container.as_ref(), &given, &cx.actor).await;
+    let given = cx.input()?;
+    let made = cx.core.create_role(&cx.actor, &cx.realm, container.as_ref(), &given).await;
     let role = made.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "name" && rule == "role has no name" => {
             Error::plain(rule)
@@ -92,9 +89,9 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT roles/{role-name}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let given = cx.object("RoleRepresentation")?;
+    let given = cx.input()?;
     let role = found(&cx, true).await?;
-    cx.core.update_role(&cx.realm, &role, &given, &cx.actor).await.map_err(|error| match error {
+    cx.core.update_role(&cx.actor, &cx.realm, &role, &given).await.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
         other => other.into(),
     })?;
@@ -104,11 +101,11 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 /// `DELETE roles/{role-name}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let role = found(&cx, true).await?;
-    if !cx.parameters.contains_key("role-id") {
-        let shown = || json!({"id": role.id.as_str(), "name": role.name, "description": role.description});
-        told("RoleRepresentation", shown);
+    if cx.parameters.contains_key("role-id") {
+        cx.core.delete_role_by_id(&cx.actor, &cx.realm, &role).await?;
+    } else {
+        cx.core.delete_role(&cx.actor, &cx.realm, &role).await?;
     }
-    cx.core.delete_role(&cx.realm, &role, &cx.actor).await?;
     Ok(Reply::Nothing)
 }
 
@@ -116,7 +113,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
     let role = found(&cx, false).await?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
-    let holders = cx.core.list_users_with(&cx.realm, &role.id, page.offset(), page.limit()).await?;
+    let holders = cx.core.list_role_members(&cx.actor, &cx.realm, &role, page.offset(), page.limit()).await?;
     users::listed(&cx, &holders, true).await
 }
 

@@ -1,5 +1,6 @@
 //! Which client scopes a client has, and which the realm gives to new ones.
 
+use keyraft_core::client_scopes::ScopeList;
 use keyraft_model::ScopeId;
 use serde_json::Value;
 
@@ -25,33 +26,37 @@ pub(crate) async fn client_optional(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT clients/{id}/default-client-scopes/{scope}`.
 pub(crate) async fn add_client_default(cx: Context) -> Result<Reply, Error> {
-    add_to_client(cx, true).await
+    add_to_client(cx, ScopeList::Default).await
 }
 
 /// `PUT clients/{id}/optional-client-scopes/{scope}`.
 pub(crate) async fn add_client_optional(cx: Context) -> Result<Reply, Error> {
-    add_to_client(cx, false).await
+    add_to_client(cx, ScopeList::Optional).await
 }
 
-async fn add_to_client(cx: Context, is_default: bool) -> Result<Reply, Error> {
+async fn add_to_client(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let scope = cx.scope_named("clientScopeId", UNKNOWN)?;
-    cx.core.add_client_scope(&cx.realm, &client.client.id, &scope.id, is_default).await?;
+    cx.core.add_client_scope(&cx.actor, &cx.realm, &client.client.id, &scope.id, list).await?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE clients/{id}/default-client-scopes/{scope}`: off either list, as in Keycloak.
 pub(crate) async fn remove_client_default(cx: Context) -> Result<Reply, Error> {
-    let client = cx.client().await?;
-    let scope = cx.scope_named("clientScopeId", UNKNOWN)?;
-    cx.core.remove_client_scope(&cx.realm, &client.client.id, &scope.id).await?;
-    Ok(Reply::Nothing)
+    remove_from_client(cx, ScopeList::Default).await
 }
 
-/// Both lists are left the same way.
-pub(crate) use self::{
-    remove_client_default as remove_client_optional, remove_realm_default as remove_realm_optional,
-};
+/// `DELETE clients/{id}/optional-client-scopes/{scope}`.
+pub(crate) async fn remove_client_optional(cx: Context) -> Result<Reply, Error> {
+    remove_from_client(cx, ScopeList::Optional).await
+}
+
+async fn remove_from_client(cx: Context, list: ScopeList) -> Result<Reply, Error> {
+    let client = cx.client().await?;
+    let scope = cx.scope_named("clientScopeId", UNKNOWN)?;
+    cx.core.remove_client_scope(&cx.actor, &cx.realm, &client.client.id, &scope.id, list).await?;
+    Ok(Reply::Nothing)
+}
 
 /// `GET default-default-client-scopes`.
 pub(crate) async fn realm_default(cx: Context) -> Result<Reply, Error> {
@@ -65,23 +70,32 @@ pub(crate) async fn realm_optional(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT default-default-client-scopes/{scope}`.
 pub(crate) async fn add_realm_default(cx: Context) -> Result<Reply, Error> {
-    add_to_realm(cx, true).await
+    add_to_realm(cx, ScopeList::Default).await
 }
 
 /// `PUT default-optional-client-scopes/{scope}`.
 pub(crate) async fn add_realm_optional(cx: Context) -> Result<Reply, Error> {
-    add_to_realm(cx, false).await
+    add_to_realm(cx, ScopeList::Optional).await
 }
 
-async fn add_to_realm(cx: Context, is_default: bool) -> Result<Reply, Error> {
+async fn add_to_realm(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     let scope = cx.scope_named("clientScopeId", UNKNOWN)?;
-    cx.core.add_realm_scope(&cx.realm, &scope.id, is_default).await?;
+    cx.core.add_realm_scope(&cx.actor, &cx.realm, &scope.id, list).await?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE default-default-client-scopes/{scope}`.
 pub(crate) async fn remove_realm_default(cx: Context) -> Result<Reply, Error> {
+    remove_from_realm(cx, ScopeList::Default).await
+}
+
+/// `DELETE default-optional-client-scopes/{scope}`.
+pub(crate) async fn remove_realm_optional(cx: Context) -> Result<Reply, Error> {
+    remove_from_realm(cx, ScopeList::Optional).await
+}
+
+async fn remove_from_realm(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     let scope = cx.scope_named("clientScopeId", UNKNOWN)?;
-    cx.core.remove_realm_scope(&cx.realm, &scope.id).await?;
+    cx.core.remove_realm_scope(&cx.actor, &cx.realm, &scope.id, list).await?;
     Ok(Reply::Nothing)
 }

@@ -1,14 +1,14 @@
 //! Scope mappings of clients and client scopes: roles that tokens may carry.
 
-use keyraft_core::RolesOf;
+use keyraft_core::{RolesOf, role_lists::RoleList};
 use keyraft_model::{ClientUuid, Role, RoleId, ScopeId};
 
 use crate::{
-    context::{Context, told},
+    context::Context,
     error::Error,
     reply::Reply,
     representation,
-    role_mappings::by_container,
+    role_mappings::{by_container, give, take},
 };
 
 /// What the mappings belong to.
@@ -104,35 +104,12 @@ pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
 
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
-    let roles = listed(&cx, container.as_ref())?;
-    cx.core.give_roles(&cx.realm, mapped.owner.list(), &roles, &cx.actor).await?;
-    Ok(Reply::Nothing)
+    give(&cx, RoleList { holder: mapped.owner.list(), client: container.as_ref() }).await
 }
 
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
-    let roles = if cx.body.is_empty() {
-        let roles = mapped.roles.iter().filter_map(|id| cx.realm.roles.find(id));
-        let roles: Vec<&Role> = in_container(roles, container.as_ref()).collect();
-        told("*", || representation::roles(&cx.realm, roles.iter().copied(), true));
-        roles.into_iter().map(|role| role.id.clone()).collect()
-    } else {
-        listed(&cx, container.as_ref())?
-    };
-    cx.core.take_roles(&cx.realm, mapped.owner.list(), &roles, &cx.actor).await?;
-    Ok(Reply::Nothing)
-}
-
-/// Roles that a body lists: by id in the realm, by name in a client, as Keycloak reads them.
-fn listed(cx: &Context, container: Option<&ClientUuid>) -> Result<Vec<RoleId>, Error> {
-    let listed = cx.role_list()?;
-    let found = listed.iter().map(|given| {
-        let by_id = crate::json::text(given, "id").and_then(|id| cx.realm.roles.find(&RoleId::from(id)));
-        let by_name = || cx.realm.roles.find_by_name(container, crate::json::text(given, "name")?);
-        let role = by_id.filter(|role| role.client.as_ref() == container).or_else(by_name);
-        role.map(|role| role.id.clone()).ok_or_else(|| Error::not_found("Role not found"))
-    });
-    found.collect()
+    take(&cx, RoleList { holder: mapped.owner.list(), client: container.as_ref() }).await
 }
 
 /// Both containers have the same operations; the path says which one is meant.

@@ -18,12 +18,14 @@ mod management;
 mod permission;
 mod principal;
 mod privileges;
+mod registration;
 
 use std::{collections::HashMap, sync::Arc};
 
 use keyraft_model::{AuthDetails, ClientUuid, GroupId, OrganizationId, RealmId, RoleId, ScopeId, UserId};
 
 use self::privileges::Privilege;
+pub(crate) use self::registration::RegistrationCaller;
 pub use self::{
     management::{MASTER, Management, REALM_MANAGEMENT},
     permission::{AdminRole, AdminRoles, Permission},
@@ -53,8 +55,8 @@ enum Kind {
     Administrator(AuthDetails),
     /// A user who manages their own account.
     User(UserId),
-    /// A caller of the client registration endpoint.
-    Registrant,
+    /// A caller of the client registration endpoint, with the token that it presented.
+    Registrant(Option<crate::initial_access::RegistrationToken>),
     /// The server itself or its operator: start-up, import, jobs and the command line.
     System,
 }
@@ -104,11 +106,6 @@ impl Actor {
     /// An authenticated user who manages their own account. See [`Self::require_or_self`].
     pub fn user(realm: &RealmId, user: &UserId) -> Self {
         Self::new(Kind::User(user.clone()), realm.clone())
-    }
-
-    /// A caller of the client registration endpoint who has no admin role.
-    pub fn registrant(realm: &RealmId) -> Self {
-        Self::new(Kind::Registrant, realm.clone())
     }
 
     fn new(kind: Kind, realm: RealmId) -> Self {

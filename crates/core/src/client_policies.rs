@@ -21,7 +21,12 @@ pub use context::{Authorization, ClientChange, Context, Effects, Event, Paramete
 pub use engine::ClientPolicies;
 pub(crate) use engine::unenforced;
 pub use executors::selected_flows;
-pub use updater::{Source, Updater};
+pub use save::{
+    ClientPoliciesInput, ClientPolicyInput, ClientProfileInput, ClientProfilesInput, ConditionInput,
+    ExecutorInput,
+};
+pub use updater::Updater;
+pub(crate) use updater::{Source, check_access};
 pub use violation::Violation;
 
 use crate::support::Support;

@@ -3,27 +3,38 @@
 //! The roles of a service account are authority that the client's secret opens: who may not give them may
 //! not change or renew what the client proves itself with.
 
+mod input;
+mod keys;
 mod levels;
+mod nodes;
 mod patch;
+mod read;
 mod rules;
 mod session_limits;
 mod set_up;
 
 use keyraft_crypto::random;
-use keyraft_model::{Client, ClientUuid, Rest, RoleId, ScopeId, UnixMs};
+use keyraft_model::{Client, ClientUuid, Operation, ResourceType, Rest, RoleId, ScopeId, UnixMs};
 use keyraft_store::{RolesOf, Tx, clients, dependents::Owner, role_lists, users};
-use serde_json::Value;
+use serde_json::json;
 
 pub(crate) use rules::check_imported_urls;
 
-pub use set_up::{KEY_LIFETIME, new_key};
+pub use input::{ClientInput, ClientPatch};
+pub use keys::{ClientKeys, KeystoreInput};
+pub(crate) use read::masked;
+pub use read::{ClientSearch, VisibleClient, representation};
 
 use crate::{
     ClientView, Core, Error, RealmView,
-    actor::{Actor, REALM_MANAGEMENT},
+    actor::{Actor, Permission, REALM_MANAGEMENT, Resource},
+    audit::{Audit, IdPosition},
+    client_policies::{Event, Source, check_access},
+    client_scopes::{ScopeList, assign},
+    input::{Input, List},
     mappers::{first_mappers_of, mappers_of},
     outbound::UrlSource,
-    overlay::{fits, flag, invalid, merge_attributes, overlay, text, texts},
+    overlay::{fits, invalid, overlay},
     realms::MASKED,
     roles::taken,
 };
@@ -82,31 +93,98 @@ pub(crate) fn check(client: &Client) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Invalid`] for a representation that creating or updating rejects too.
-pub(crate) fn preview(realm: &RealmView, stored: Option<&Client>, given: &Rest) -> Result<Client, Error> {
+pub(crate) fn preview(
+    realm: &RealmView,
+    stored: Option<&Client>,
+    given: &ClientInput,
+) -> Result<Client, Error> {
     // The time only dates a generated secret.
     let now = UnixMs::from_secs(0);
     if let Some(stored) = stored {
         return changed_client(realm, stored, given, now);
     }
     let mut client = new_client(realm, given, now)?;
-    if text(given, "protocol") == Some("openid-connect") {
+    if given.protocol.as_deref() == Some("openid-connect") {
         set_up::openid_connect(&mut client, given);
     }
     Ok(client)
 }
 
+/// An update of a client.
+#[derive(Clone, Copy)]
+struct Change<'a> {
+    /// Computes the new client. It runs again inside the transaction, on the client as stored then.
+    apply: &'a (dyn Fn(&Client, UnixMs) -> Result<Client, Error> + Sync),
+    /// Whether the update replaces the mappers, so that they must be checked.
+    sets_mappers: bool,
+}
+
+/// The admin event of an operation on a client. `suffix` follows the client's own path.
+pub(crate) fn client_audit(
+    actor: &Actor,
+    realm: &RealmView,
+    operation: Operation,
+    client: &Client,
+    suffix: &str,
+) -> Audit {
+    actor.audit(realm, operation, ResourceType::Client, format_args!("clients/{}{suffix}", client.id))
+}
+
 impl Core {
-    /// Creates a client from Keycloak's `ClientRepresentation`, with its service account if it has one.
+    /// Checks that the actor may change a client, which must not be a management client.
+    pub(crate) async fn require_manage_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, Resource::Client(client))?;
+        self.require_changeable(realm, client).await
+    }
+
+    /// Creates a client, with its service account if it has one.
     ///
     /// # Errors
-    /// [`Error::Conflict`] (`client`, or `client row` for a taken id), [`Error::Invalid`], [`Error::Denied`] for a
-    /// mapper that gives a role which the caller may not give.
+    /// [`Error::Conflict`] (`client`, or `client row` for a taken id), [`Error::Invalid`], [`Error::ClientPolicy`];
+    /// [`Error::Denied`], also for a mapper with a role that the caller may not grant.
     pub async fn create_client(
         &self,
-        realm: &RealmView,
-        given: &Rest,
         actor: &Actor,
+        realm: &RealmView,
+        input: &ClientInput,
+    ) -> Result<Client, Error> {
+        actor.require(realm, Permission::ManageClients, Resource::Realm)?;
+        let input = self.apply_client_policies(actor, realm, None, input).await?;
+        let audit = |id: &ClientUuid| {
+            let audit = actor.audit(realm, Operation::Create, ResourceType::Client, "clients");
+            audit.created(id).input_with_id(&input, id, IdPosition::First)
+        };
+        self.insert_client(actor, realm, &input, UrlSource::Administrator, &audit).await
+    }
+
+    /// Runs the client policies on an administrator's input, and returns it with what their executors configured.
+    async fn apply_client_policies(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        stored: Option<&Client>,
+        input: &ClientInput,
+    ) -> Result<ClientInput, Error> {
+        let updater = self.client_updater(actor, realm, Source::AdminApi).await?;
+        let mut input = input.clone();
+        updater.check_input(realm, stored, &mut input)?;
+        updater.check_result(realm, stored, &input)?;
+        Ok(input)
+    }
+
+    /// Validates and stores a new client. The caller has checked the permission and the policies.
+    pub(crate) async fn insert_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        given: &ClientInput,
         source: UrlSource,
+        audit: &(dyn Fn(&ClientUuid) -> Audit + Sync),
     ) -> Result<Client, Error> {
         let now = self.sessions.view().await?.now();
         let mut client = new_client(realm, given, now)?;
@@ -121,11 +199,11 @@ impl Core {
         if self.client(realm, &client.client_id).await?.is_some() {
             return Err(Error::Conflict { what: "client", name: client.client_id });
         }
-        // TODO-AUDIT audit::made(client.id.as_str());
+        let audit = audit(&client.id);
         let (of, client_ref) = (&realm.realm.id, &client);
         let default_role = &realm.realm.default_role;
         let written = self
-            .write(async |tx| {
+            .write_audited(&audit, async |tx| {
                 clients::insert(&tx, of, client_ref).await?;
                 if client_ref.service_accounts_enabled {
                     add_service_account(&tx, realm, client_ref, default_role, now).await?;
@@ -137,52 +215,74 @@ impl Core {
         Ok(client)
     }
 
-    /// Lays a representation over a client: attributes are merged, lists replace, client scopes are not touched.
+    /// Updates a client. Attributes are merged, lists are replaced, and client scopes are kept.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when the `client_id` is taken, [`Error::Invalid`], [`Error::Denied`] when its service
-    /// account holds more authority than the caller.
+    /// [`Error::Conflict`] if the `clientId` is taken, [`Error::Invalid`], [`Error::ClientPolicy`];
+    /// [`Error::Denied`], also if its service account has permissions that the caller lacks.
     pub async fn update_client(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         view: &ClientView,
-        given: &Rest,
-        actor: &Actor,
+        input: &ClientInput,
     ) -> Result<(), Error> {
-        let change = |stored: &Client, now: UnixMs| changed_client(realm, stored, given, now);
-        self.update_client_with(realm, view, given.contains_key("protocolMappers"), &change, actor).await
+        self.require_manage_client(actor, realm, &view.client.id).await?;
+        let input = self.apply_client_policies(actor, realm, Some(&view.client), input).await?;
+        let audit = client_audit(actor, realm, Operation::Update, &view.client, "").input(&input);
+        self.merge_client(actor, realm, view, &input, &audit).await
     }
 
-    /// As [`Core::update_client`], but an omitted name or base URL is deleted (RFC 7592 section 2.2).
-    ///
-    /// # Errors
-    /// As [`Core::update_client`].
-    pub async fn replace_client_metadata(
+    /// Validates and stores an update. The caller has checked the permission and the policies.
+    pub(crate) async fn merge_client(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         view: &ClientView,
-        given: &Rest,
-        actor: &Actor,
+        input: &ClientInput,
+        audit: &Audit,
     ) -> Result<(), Error> {
-        let change = |stored: &Client, now: UnixMs| {
-            changed_client(realm, &Client { name: None, base_url: None, ..stored.clone() }, given, now)
+        let apply = |stored: &Client, now: UnixMs| changed_client(realm, stored, input, now);
+        let change = Change { apply: &apply, sets_mappers: input.protocol_mappers.is_some() };
+        self.update_client_with(actor, realm, view, change, audit).await
+    }
+
+    /// As [`Core::merge_client`], but an omitted name or base URL is deleted, and the optional client scopes are
+    /// replaced (RFC 7592 section 2.2).
+    pub(crate) async fn replace_client_metadata(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        input: &ClientInput,
+    ) -> Result<(), Error> {
+        let apply = |stored: &Client, now: UnixMs| {
+            let base = Client { name: None, base_url: None, ..stored.clone() };
+            let mut client = changed_client(realm, &base, input, now)?;
+            if let Some(names) = &input.optional_client_scopes {
+                let named: Vec<_> = names.iter().filter_map(|name| realm.scope_by_name(name)).collect();
+                client.optional_client_scopes.retain(|id| named.iter().any(|scope| scope.id == *id));
+                for scope in named {
+                    assign(&mut client, scope, ScopeList::Optional);
+                }
+            }
+            Ok(client)
         };
-        self.update_client_with(realm, view, given.contains_key("protocolMappers"), &change, actor).await
+        let change = Change { apply: &apply, sets_mappers: input.protocol_mappers.is_some() };
+        self.update_client_with(actor, realm, view, change, &Audit::default()).await
     }
 
     /// Validates and stores the client that `change` makes of the stored one.
     async fn update_client_with(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         view: &ClientView,
-        sets_mappers: bool,
-        change: &(dyn Fn(&Client, UnixMs) -> Result<Client, Error> + Sync),
-        actor: &Actor,
+        change: Change<'_>,
+        audit: &Audit,
     ) -> Result<(), Error> {
-        let current = &view.client;
-        if self.is_management(realm, &current.id).await? {
-            return Err(Error::Denied("authority over a realm is made of this client's roles"));
-        }
+        let (current, Change { apply: change, sets_mappers }) = (&view.client, change);
+        self.require_changeable(realm, &current.id).await?;
         self.may_change(realm, current, actor).await?;
         let now = self.sessions.view().await?.now();
         let changed = change(current, now)?;
@@ -200,7 +300,7 @@ impl Core {
         let (of, id) = (&realm.realm.id, &current.id);
         let default_role = &realm.realm.default_role;
         let written = self
-            .write(async |tx| {
+            .write_audited(audit, async |tx| {
                 let found = clients::find(&tx, of, id).await?.ok_or(Error::NotFound("client"))?;
                 let changed = change(&found.value, now)?;
                 // Two changes that are valid alone can be invalid together.
@@ -216,12 +316,13 @@ impl Core {
     /// Reads, changes and writes a client in one transaction.
     pub(crate) async fn change_client(
         &self,
+        audit: &Audit,
         realm: &RealmView,
         id: &ClientUuid,
         change: impl Fn(&mut Client) -> Result<(), Error> + Send + Sync,
     ) -> Result<(), Error> {
         let (of, change) = (&realm.realm.id, &change);
-        self.write(async |tx| {
+        self.write_audited(audit, async |tx| {
             let mut found = clients::find(&tx, of, id).await?.ok_or(Error::NotFound("client"))?;
             change(&mut found.value)?;
             clients::update(&tx, of, &found.value, found.ver).await?;
@@ -233,16 +334,31 @@ impl Core {
     /// Deletes a client with its roles, consents and service account; its sessions end.
     ///
     /// # Errors
-    /// [`Error::Denied`] for a client that authority is made of, [`Error::Invalid`] for one that the realm needs.
+    /// [`Error::Invalid`] for a built-in client, [`Error::ClientPolicy`]; [`Error::Denied`], also if its service account
+    /// or one of its roles has permissions that the caller lacks.
     pub async fn delete_client(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         view: &ClientView,
-        actor: &Actor,
     ) -> Result<(), Error> {
-        if self.is_management(realm, &view.client.id).await? {
-            return Err(Error::Denied("authority over a realm is made of this client's roles"));
-        }
+        let client = &view.client;
+        self.require_manage_client(actor, realm, &client.id).await?;
+        check_access(realm, Event::Unregister, client)?;
+        let audit = client_audit(actor, realm, Operation::Delete, client, "")
+            .representation(ClientInput::CLASS, || json!({"id": client.id, "clientId": client.client_id}));
+        self.remove_client(actor, realm, view, &audit).await
+    }
+
+    /// Deletes a client. The caller has checked the permission and the policies.
+    pub(crate) async fn remove_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        self.require_changeable(realm, &view.client.id).await?;
         if is_built_in(&view.client.client_id) {
             return Err(invalid("clientId", "Could not delete client"));
         }
@@ -253,12 +369,7 @@ impl Core {
         }
         let (of, id) = (&realm.realm.id, &view.client.id);
         let was_there = self
-            .delete_in_batches(
-                &crate::audit::Audit::default(), /* TODO-AUDIT */
-                of,
-                Owner::Client(id),
-                async |tx| clients::delete(&tx, of, id).await,
-            )
+            .delete_in_batches(audit, of, Owner::Client(id), async |tx| clients::delete(&tx, of, id).await)
             .await?;
         if !was_there {
             return Err(Error::NotFound("client"));
@@ -274,16 +385,19 @@ impl Core {
     /// Gives a client a new secret and returns it.
     ///
     /// # Errors
-    /// [`Error::Denied`] when its service account holds more authority than the caller.
+    /// [`Error::ClientPolicy`]; [`Error::Denied`], also if its service account has permissions that the caller lacks.
     pub async fn renew_client_secret(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         view: &ClientView,
-        actor: &Actor,
     ) -> Result<String, Error> {
+        self.require_manage_client(actor, realm, &view.client.id).await?;
+        self.client_updater(actor, realm, Source::AdminApi).await?.check_new_secret(realm, &view.client)?;
         self.may_change(realm, &view.client, actor).await?;
         let (secret, now) = (random::alphanumeric(SECRET_LENGTH), self.sessions.view().await?.now());
-        self.change_client(realm, &view.client.id, |client| {
+        let audit = client_audit(actor, realm, Operation::Action, &view.client, "/client-secret");
+        self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
             client.secret = Some(secret.clone());
             client.attributes.insert(SECRET_TIME.to_owned(), now.secs().to_string());
             client.attributes.retain(|name, _| name != SECRET_END);
@@ -294,71 +408,27 @@ impl Core {
         Ok(secret)
     }
 
-    /// Takes away the secret before the present one, which an import may have brought; nobody is let in by it.
+    /// Deletes a client's previous secret, which only an import can have stored and which is never accepted.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn drop_rotated_secret(&self, realm: &RealmView, client: &ClientUuid) -> Result<(), Error> {
-        self.change_client(realm, client, |client| {
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn drop_rotated_secret(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+    ) -> Result<(), Error> {
+        self.require_manage_client(actor, realm, &view.client.id).await?;
+        let audit = client_audit(actor, realm, Operation::Delete, &view.client, "/client-secret/rotated");
+        self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
             forget_rotated_secret(client);
             Ok(())
         })
         .await
     }
 
-    /// Adds a client scope to a client. One that it has already, on either list, stays where it is, and one of
-    /// another protocol is passed over, as in Keycloak.
-    ///
-    /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn add_client_scope(
-        &self,
-        realm: &RealmView,
-        client: &ClientUuid,
-        scope: &ScopeId,
-        is_default: bool,
-    ) -> Result<(), Error> {
-        let protocol = realm.scopes.get(scope).ok_or(Error::NotFound("client scope"))?.protocol.as_ref();
-        self.change_client(realm, client, |client| {
-            let lists = [&client.default_client_scopes, &client.optional_client_scopes];
-            if protocol != client.protocol.as_ref() || lists.iter().any(|list| list.contains(scope)) {
-                return Ok(());
-            }
-            let list = if is_default {
-                &mut client.default_client_scopes
-            } else {
-                &mut client.optional_client_scopes
-            };
-            list.push(scope.clone());
-            Ok(())
-        })
-        .await
-    }
-
-    /// Takes a client scope off a client, whichever list it is on.
-    ///
-    /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn remove_client_scope(
-        &self,
-        realm: &RealmView,
-        client: &ClientUuid,
-        scope: &ScopeId,
-    ) -> Result<(), Error> {
-        self.change_client(realm, client, |client| {
-            client.default_client_scopes.retain(|other| other != scope);
-            client.optional_client_scopes.retain(|other| other != scope);
-            Ok(())
-        })
-        .await
-    }
-
-    /// Whether the caller has all the authority that a client's service account has: he may see and renew
-    /// what the client proves itself with.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn has_all_permissions_of_client(
+    /// Whether the actor has every permission of a client's service account, and so may see and renew its credentials.
+    pub(crate) async fn has_all_permissions_of_client(
         &self,
         realm: &RealmView,
         client: &Client,
@@ -368,13 +438,23 @@ impl Core {
         Ok(account.is_none_or(|account| actor.has_all_permissions_of_user(realm, &account)))
     }
 
-    async fn may_change(&self, realm: &RealmView, client: &Client, actor: &Actor) -> Result<(), Error> {
+    pub(crate) async fn may_change(
+        &self,
+        realm: &RealmView,
+        client: &Client,
+        actor: &Actor,
+    ) -> Result<(), Error> {
         if self.has_all_permissions_of_client(realm, client, actor).await? {
             Ok(())
         } else {
             Err(Error::Denied("the client's service account has more authority than the caller"))
         }
     }
+}
+
+/// The representation in the admin events of a client's secret.
+fn masked_secret() -> serde_json::Value {
+    json!({"type": "secret", "value": MASKED})
 }
 
 /// A client as a representation without members would make it.
@@ -392,21 +472,22 @@ fn fresh(client_id: &str, id: ClientUuid) -> Client {
     }
 }
 
-fn new_client(realm: &RealmView, given: &Rest, now: UnixMs) -> Result<Client, Error> {
-    let id = text(given, "id").filter(|id| !id.is_empty()).map_or_else(ClientUuid::random, ClientUuid::from);
+fn new_client(realm: &RealmView, given: &ClientInput, now: UnixMs) -> Result<Client, Error> {
+    let id =
+        given.id.as_deref().filter(|id| !id.is_empty()).map_or_else(ClientUuid::random, ClientUuid::from);
     fits("id", id.as_str(), 36)?;
-    let client_id = text(given, "clientId").unwrap_or(id.as_str()).to_owned();
+    let client_id = given.client_id.as_deref().unwrap_or(id.as_str()).to_owned();
     let mut client = fresh(&client_id, id);
-    client.full_scope_allowed = !flag(given, "consentRequired").unwrap_or(false);
-    client.frontchannel_logout = text(given, "protocol") == Some("saml");
+    client.full_scope_allowed = !given.consent_required.unwrap_or(false);
+    client.frontchannel_logout = given.protocol.as_deref() == Some("saml");
     let mut client: Client = overlay(&client, &normal(given), &APART)?;
-    if let Some(only) = flag(given, "directGrantsOnly") {
+    if let Some(only) = given.direct_grants_only {
         (client.standard_flow_enabled, client.direct_access_grants_enabled) = (!only, only);
     }
     client.attributes.insert(OF_REALM.to_owned(), "false".to_owned());
     client.authorization_services_enabled.take_if(|enabled| !*enabled);
-    if let Some(attributes) = given.get("attributes").and_then(Value::as_object) {
-        merge_attributes(&mut client.attributes, attributes);
+    if let Some(attributes) = &given.attributes {
+        attributes.merge_dropping_empty(&mut client.attributes);
     }
     if !client.public_client && client.secret.is_none() {
         client.secret = Some(random::alphanumeric(SECRET_LENGTH));
@@ -414,7 +495,7 @@ fn new_client(realm: &RealmView, given: &Rest, now: UnixMs) -> Result<Client, Er
     }
     follow_redirects(&mut client, given);
     set_doors(realm, &mut client, given)?;
-    client.protocol_mappers = first_mappers_of(given)?;
+    client.protocol_mappers = first_mappers_of(given.protocol_mappers.as_deref().unwrap_or_default())?;
     set_scopes(realm, &mut client, given);
     Ok(client)
 }
@@ -423,11 +504,10 @@ fn new_client(realm: &RealmView, given: &Rest, now: UnixMs) -> Result<Client, Er
 ///
 /// # Errors
 /// [`Error::Invalid`] for a flow that is not there: nobody could come in.
-fn set_doors(realm: &RealmView, client: &mut Client, given: &Rest) -> Result<(), Error> {
+fn set_doors(realm: &RealmView, client: &mut Client, given: &ClientInput) -> Result<(), Error> {
     let member = "authenticationFlowBindingOverrides";
-    let doors = given.get(member).and_then(Value::as_object);
-    for (door, flow) in doors.into_iter().flatten() {
-        match flow.as_str().filter(|id| !id.is_empty()) {
+    for (door, flow) in given.authentication_flow_binding_overrides.iter().flat_map(|flows| &flows.0) {
+        match flow.as_deref().filter(|id| !id.is_empty()) {
             None => drop(client.authentication_flow_binding_overrides.shift_remove(door)),
             Some(id) if realm.flows.iter().any(|flow| flow.id.as_str() == id) => {
                 client.authentication_flow_binding_overrides.insert(door.clone(), id.to_owned());
@@ -444,8 +524,8 @@ fn set_doors(realm: &RealmView, client: &mut Client, given: &Rest) -> Result<(),
 }
 
 /// A client that has no web origins, and is given none, has those of its redirect URIs.
-fn follow_redirects(client: &mut Client, given: &Rest) {
-    if client.web_origins.is_empty() && given.get("webOrigins").is_none_or(Value::is_null) {
+fn follow_redirects(client: &mut Client, given: &ClientInput) {
+    if client.web_origins.is_empty() && given.web_origins.is_none() {
         client.web_origins = unique(client.redirect_uris.iter().filter_map(|uri| origin(uri)));
     }
 }
@@ -458,18 +538,19 @@ fn origin(uri: &str) -> Option<String> {
 }
 
 /// The client scopes that come with a new client: those that it names, else the realm's of its protocol.
-fn set_scopes(realm: &RealmView, client: &mut Client, given: &Rest) {
+fn set_scopes(realm: &RealmView, client: &mut Client, given: &ClientInput) {
     let protocol = client.protocol.clone();
     let fits = |id: &ScopeId| realm.scopes.get(id).is_some_and(|scope| scope.protocol == protocol);
-    let named = |list: &str| {
-        let names = texts(given, list)?;
+    let named = |names: &Option<List<String>>| {
+        let names = names.as_ref()?;
         let scopes = names.iter().filter_map(|name| realm.scope_by_name(name)).map(|scope| scope.id.clone());
         Some(scopes.collect::<Vec<_>>())
     };
-    let (defaults, optionals) = match (named("defaultClientScopes"), named("optionalClientScopes")) {
-        (None, None) => (realm.default_scopes.clone(), realm.optional_scopes.clone()),
-        (defaults, optionals) => (defaults.unwrap_or_default(), optionals.unwrap_or_default()),
-    };
+    let (defaults, optionals) =
+        match (named(&given.default_client_scopes), named(&given.optional_client_scopes)) {
+            (None, None) => (realm.default_scopes.clone(), realm.optional_scopes.clone()),
+            (defaults, optionals) => (defaults.unwrap_or_default(), optionals.unwrap_or_default()),
+        };
     client.default_client_scopes = unique(defaults.into_iter().filter(fits));
     let defaults = &client.default_client_scopes;
     client.optional_client_scopes =
@@ -491,15 +572,22 @@ fn add_service_scope(realm: &RealmView, client: &mut Client) {
 }
 
 /// A stored client under a representation.
-fn changed_client(realm: &RealmView, current: &Client, given: &Rest, now: UnixMs) -> Result<Client, Error> {
+fn changed_client(
+    realm: &RealmView,
+    current: &Client,
+    given: &ClientInput,
+    now: UnixMs,
+) -> Result<Client, Error> {
     let mut client: Client = overlay(current, &normal(given), &APART)?;
-    if let Some(attributes) = given.get("attributes").and_then(Value::as_object) {
+    if let Some(attributes) = &given.attributes {
         let mut attributes = attributes.clone();
         // What reads back masked means the one that is stored.
-        attributes.retain(|name, value| !(Client::is_secret_attribute(name) && value == MASKED));
-        merge_attributes(&mut client.attributes, &attributes);
+        attributes
+            .0
+            .retain(|name, value| !(Client::is_secret_attribute(name) && value.as_deref() == Some(MASKED)));
+        attributes.merge_dropping_empty(&mut client.attributes);
     }
-    if given.get("redirectUris").is_some_and(Value::is_array) {
+    if given.redirect_uris.is_some() {
         follow_redirects(&mut client, given);
     }
     // What it is, it stays.
@@ -507,8 +595,8 @@ fn changed_client(realm: &RealmView, current: &Client, given: &Rest, now: UnixMs
     client.attributes.insert(OF_REALM.to_owned(), is_of_realm.to_owned());
     client.authorization_services_enabled.take_if(|enabled| !*enabled);
     set_doors(realm, &mut client, given)?;
-    if let Some(mappers) = mappers_of(given)? {
-        client.protocol_mappers = mappers;
+    if let Some(mappers) = &given.protocol_mappers {
+        client.protocol_mappers = mappers_of(mappers)?;
     }
     if !client.public_client && client.secret.is_none() {
         client.secret = Some(random::alphanumeric(SECRET_LENGTH));
@@ -525,16 +613,13 @@ fn changed_client(realm: &RealmView, current: &Client, given: &Rest, now: UnixMs
     Ok(client)
 }
 
-/// A representation without what Keycloak passes over: empty and absent entries of lists.
-fn normal(given: &Rest) -> Rest {
+/// The fields of an input, without the empty and duplicate URIs that Keycloak ignores.
+fn normal(given: &ClientInput) -> Rest {
     let mut given = given.clone();
-    for list in ["redirectUris", "webOrigins"] {
-        if let Some(uris) = texts(&given, list) {
-            let uris: indexmap::IndexSet<_> = uris.into_iter().filter(|uri| !uri.is_empty()).collect();
-            given.insert(list.to_owned(), uris.into_iter().collect());
-        }
+    for uris in [&mut given.redirect_uris, &mut given.web_origins].into_iter().flatten() {
+        uris.0 = unique(uris.0.drain(..).filter(|uri| !uri.is_empty()));
     }
-    given
+    given.to_object()
 }
 
 /// Refuses a client that breaks rules, its own or those of its realm.

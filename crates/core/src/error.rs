@@ -33,6 +33,9 @@ pub enum Error {
     /// Attributes of a user that his profile refuses, in the order in which they are reported.
     #[error("user profile refused: {}", .0.iter().map(|fault| fault.message.as_str()).collect::<Vec<_>>().join(", "))]
     Profile(Vec<Fault>),
+    /// A client policy refuses the operation on a client.
+    #[error("a client policy refuses: {0}")]
+    ClientPolicy(#[from] crate::client_policies::Violation),
     /// A one-time code was right, and another request has used it first.
     #[error("the one-time code was used meanwhile")]
     CodeUsed,

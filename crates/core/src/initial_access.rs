@@ -3,18 +3,21 @@
 //! A realm keeps what each initial token may still do; the token itself is signed, and only its id is stored.
 
 use keyraft_crypto::{jose, keys::Algorithm, random};
-use keyraft_model::{Realm, Rest};
-use serde::Serialize;
-use serde_json::{Value, json};
+use keyraft_model::{Client, InitialAccess, Operation, ResourceType};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::{
-    ClientView, Core, Error, RealmView,
-    actor::Actor,
-    overlay::{invalid, text, texts},
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    audit::Audit,
+    clients::{self, ClientInput},
+    input::{Input, List},
+    overlay::{invalid, texts},
 };
 
-/// Where a realm keeps them. The underscore keeps it out of representations and exports.
-const KEPT: &str = "_initialAccess";
+/// The admin API's path of the initial access tokens.
+const PATH: &str = "clients-initial-access";
 
 /// Initial access tokens that a realm has at most.
 const MOST: usize = 1_000;
@@ -33,21 +36,20 @@ struct Claims<'a> {
     allowed_origins: Option<Vec<String>>,
 }
 
-/// What a realm keeps of its initial access tokens, in the order in which they were made.
-pub fn list(realm: &Realm) -> impl Iterator<Item = &Value> {
-    realm.rest.get(KEPT).and_then(Value::as_array).into_iter().flatten()
+/// The input for creating an initial access token.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct InitialAccessInput {
+    /// The lifespan in seconds; no limit by default.
+    pub expiration: Option<i64>,
+    /// The number of clients that it may register; 1 by default.
+    pub count: Option<i64>,
+    /// The origins whose scripts may use it.
+    pub web_origins: Option<List<String>>,
 }
 
-fn list_mut(realm: &mut Realm) -> Result<&mut Vec<Value>, Error> {
-    let kept = realm.rest.entry(KEPT).or_insert_with(|| json!([]));
-    kept.as_array_mut().ok_or_else(|| Error::Internal("a realm's initial access tokens are no list".into()))
-}
-
-/// Whether a token is of no more use.
-fn is_over(entry: &Value, now_secs: i64) -> bool {
-    let number = |name: &str| entry[name].as_i64().unwrap_or(0);
-    let (made, lifespan) = (number("timestamp"), number("expiration"));
-    number("remainingCount") < 1 || (lifespan > 0 && made.saturating_add(lifespan) < now_secs)
+impl Input for InitialAccessInput {
+    const CLASS: &'static str = "ClientInitialAccessCreatePresentation";
 }
 
 /// How an application introduced itself when it registered: which policies hold for it.
@@ -128,7 +130,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn take_initial_access(&self, view: &RealmView, id: &str) -> Result<bool, Error> {
+    pub(crate) async fn take_initial_access(&self, view: &RealmView, id: &str) -> Result<bool, Error> {
         self.count_initial_access(view, id, -1).await
     }
 
@@ -136,109 +138,133 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn give_initial_access_back(&self, view: &RealmView, id: &str) -> Result<(), Error> {
+    pub(crate) async fn give_initial_access_back(&self, view: &RealmView, id: &str) -> Result<(), Error> {
         self.count_initial_access(view, id, 1).await.map(drop)
     }
 
-    async fn count_initial_access(&self, view: &RealmView, id: &str, actor: i64) -> Result<bool, Error> {
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            let entry = list_mut(realm)?.iter_mut().find(|entry| entry["id"] == id);
-            let Some(entry) = entry else { return Ok(false) };
-            let left = entry["remainingCount"].as_i64().unwrap_or(0).saturating_add(actor);
-            if left >= 0 {
-                entry["remainingCount"] = left.into();
+    async fn count_initial_access(&self, view: &RealmView, id: &str, change: i64) -> Result<bool, Error> {
+        self.change_realm(&Audit::default(), view, |realm| {
+            let mut tokens = realm.initial_access_tokens();
+            let Some(token) = tokens.iter_mut().find(|token| token.id == id) else { return Ok(false) };
+            token.remaining_count = token.remaining_count.saturating_add(change);
+            if token.remaining_count < 0 {
+                return Ok(false);
             }
-            Ok(left >= 0)
+            realm.set_initial_access_tokens(&tokens);
+            Ok(true)
         })
         .await
     }
 
-    /// Makes an initial access token, and returns it with what is kept of it.
+    /// Creates an initial access token, and returns its stored state and the token. The actor's request gives the issuer.
     ///
     /// # Errors
-    /// [`Error::Invalid`] of the field `count` or `expiration` for a number below 0.
+    /// [`Error::Denied`]; [`Error::Invalid`] with the field `count` or `expiration` for a negative number.
     pub async fn create_initial_access(
         &self,
-        view: &RealmView,
-        issuer: &str,
-        given: &Rest,
-    ) -> Result<(Rest, String), Error> {
-        let number = |name: &str| given.get(name).and_then(Value::as_i64);
-        let (count, expiration) = (number("count").unwrap_or(1), number("expiration").unwrap_or(0));
+        actor: &Actor,
+        realm: &RealmView,
+        input: &InitialAccessInput,
+    ) -> Result<(InitialAccess, String), Error> {
+        actor.require(realm, Permission::ManageClients, Resource::Realm)?;
+        let (count, expiration) = (input.count.unwrap_or(1), input.expiration.unwrap_or(0));
         if expiration < 0 {
             return Err(invalid("expiration", "The expiration time interval cannot be less than 0"));
         }
         if count < 0 {
             return Err(invalid("count", "The count cannot be less than 0"));
         }
-        let now = self.sessions.view().await?.now().secs();
-        let id = random::uuid();
-        let mut entry = Rest::new();
-        for (name, value) in [
-            ("id", json!(id)),
-            ("timestamp", json!(now)),
-            ("expiration", json!(expiration)),
-            ("count", json!(count)),
-            ("remainingCount", json!(count)),
-        ] {
-            entry.insert(name.to_owned(), value);
-        }
+        let (issuer, now) = (issuer(actor)?, self.sessions.view().await?.now().secs());
+        let entry = InitialAccess {
+            id: random::uuid(),
+            timestamp: now,
+            expiration,
+            count,
+            remaining_count: count,
+            ..InitialAccess::default()
+        };
         let claims = Claims {
             exp: if expiration > 0 { now.saturating_add(expiration) } else { 0 },
             iat: now,
-            jti: &id,
+            jti: &entry.id,
             iss: issuer,
             aud: issuer,
             typ: "InitialAccessToken",
             registration_auth: None,
-            allowed_origins: texts(given, "webOrigins"),
+            allowed_origins: input.web_origins.clone().map(|origins| origins.0),
         };
-        let token = self.sign_for_itself(view, &claims).await?;
-        // TODO-AUDIT audit::made(&id);
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            let kept = list_mut(realm)?;
-            kept.retain(|entry| !is_over(entry, now));
-            if kept.len() >= MOST {
+        let token = self.sign_for_itself(realm, &claims).await?;
+        let audit = actor.audit(realm, Operation::Create, ResourceType::ClientInitialAccessModel, PATH);
+        self.change_realm(&audit.created(&entry.id).input(input), realm, |realm| {
+            let mut tokens = realm.initial_access_tokens();
+            tokens.retain(|token| !token.is_spent(now));
+            if tokens.len() >= MOST {
                 return Err(invalid("count", "The realm has too many initial access tokens: delete some"));
             }
-            kept.push(entry.clone().into());
+            tokens.push(entry.clone());
+            realm.set_initial_access_tokens(&tokens);
             Ok(())
         })
         .await?;
         Ok((entry, token))
     }
 
-    /// Deletes an initial access token; one that is not there stays so.
+    /// Deletes an initial access token. An unknown id is not an error.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn delete_initial_access(&self, view: &RealmView, id: &str) -> Result<(), Error> {
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            list_mut(realm)?.retain(|entry| entry["id"] != id);
+    /// [`Error::Denied`].
+    pub async fn delete_initial_access(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &str,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, Resource::Realm)?;
+        let path = format!("{PATH}/{id}");
+        let audit = actor.audit(realm, Operation::Delete, ResourceType::ClientInitialAccessModel, path);
+        self.change_realm(&audit, realm, |realm| {
+            let mut tokens = realm.initial_access_tokens();
+            tokens.retain(|token| token.id != id);
+            realm.set_initial_access_tokens(&tokens);
             Ok(())
         })
         .await
     }
 
-    /// Gives a client a new registration access token, and returns it; the one before counts no more.
+    /// Replaces a client's registration access token. Returns the client with masked credentials, and the token.
     ///
     /// # Errors
-    /// [`Error::Denied`] when the client's service account has more authority than the caller.
+    /// [`Error::Denied`], also if the client's service account has permissions that the caller lacks.
     pub async fn renew_registration_token(
         &self,
-        view: &RealmView,
-        client: &ClientView,
-        issuer: &str,
-        introduced: Introduced,
         actor: &Actor,
+        realm: &RealmView,
+        client: &Client,
+    ) -> Result<(Client, String), Error> {
+        self.require_manage_client(actor, realm, &client.id).await?;
+        self.may_change(realm, client, actor).await?;
+        let masked = clients::masked(client, false);
+        let audit =
+            clients::client_audit(actor, realm, Operation::Action, client, "/registration-access-token")
+                .representation(ClientInput::CLASS, || clients::representation(realm, &masked).into());
+        let token =
+            self.issue_registration_token(actor, realm, client, Introduced::Authenticated, &audit).await?;
+        Ok((masked, token))
+    }
+
+    /// Signs a registration access token and stores its id, which invalidates the previous one.
+    pub(crate) async fn issue_registration_token(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &Client,
+        introduced: Introduced,
+        audit: &Audit,
     ) -> Result<String, Error> {
-        if !self.has_all_permissions_of_client(view, &client.client, actor).await? {
-            return Err(Error::Denied("the client's service account has more authority than the caller"));
-        }
-        let (id, now) = (random::uuid(), self.sessions.view().await?.now().secs());
+        let (id, issuer) = (random::uuid(), issuer(actor)?);
         let claims = Claims {
             exp: 0,
-            iat: now,
+            iat: self.sessions.view().await?.now().secs(),
             jti: &id,
             iss: issuer,
             aud: issuer,
@@ -246,84 +272,17 @@ impl Core {
             registration_auth: Some(introduced.as_str()),
             allowed_origins: None,
         };
-        let token = self.sign_for_itself(view, &claims).await?;
-        self.change_client(view, &client.client.id, |client| {
+        let token = self.sign_for_itself(realm, &claims).await?;
+        self.change_client(audit, realm, &client.id, |client| {
             client.registration_access_token = Some(id.clone());
             Ok(())
         })
         .await?;
         Ok(token)
     }
-
-    /// Notes that a node of a client reported itself (Keycloak's `registeredNodes`).
-    ///
-    /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn add_client_node(
-        &self,
-        view: &RealmView,
-        client: &ClientView,
-        node: &str,
-    ) -> Result<(), Error> {
-        crate::overlay::fits("node", node, 255)?;
-        let now = self.sessions.view().await?.now().secs();
-        // TODO-AUDIT audit::named(node);
-        self.change_client(view, &client.client.id, |client| {
-            let nodes = client.rest.entry(NODES).or_insert_with(|| json!({}));
-            if let Some(nodes) = nodes.as_object_mut() {
-                nodes.insert(node.to_owned(), json!(now));
-            }
-            Ok(())
-        })
-        .await
-    }
-
-    /// Forgets a node of a client; says whether it was there.
-    ///
-    /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn remove_client_node(
-        &self,
-        view: &RealmView,
-        client: &ClientView,
-        node: &str,
-    ) -> Result<bool, Error> {
-        let nodes = client.client.rest.get(NODES).and_then(Value::as_object);
-        if !nodes.is_some_and(|nodes| nodes.contains_key(node)) {
-            return Ok(false);
-        }
-        self.change_client(view, &client.client.id, |client| {
-            if let Some(nodes) = client.rest.get_mut(NODES).and_then(Value::as_object_mut) {
-                nodes.shift_remove(node);
-                if nodes.is_empty() {
-                    client.rest.shift_remove(NODES);
-                }
-            }
-            Ok(())
-        })
-        .await?;
-        Ok(true)
-    }
 }
 
-const NODES: &str = "registeredNodes";
-
-/// What an initial access token is called in a list.
-pub fn id(entry: &Rest) -> &str {
-    text(entry, "id").unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_token_is_over_when_it_is_used_up_or_old() {
-        let entry = |left: i64, lifespan: i64| json!({"timestamp": 100, "expiration": lifespan, "remainingCount": left});
-
-        assert!(!is_over(&entry(1, 0), 1_000));
-        assert!(is_over(&entry(0, 0), 100));
-        assert!(!is_over(&entry(1, 50), 150));
-        assert!(is_over(&entry(1, 50), 151));
-    }
+fn issuer(actor: &Actor) -> Result<&str, Error> {
+    let issuer = actor.request().issuer.as_deref();
+    issuer.ok_or_else(|| Error::Internal("the actor's request has no issuer".to_owned()))
 }

@@ -62,6 +62,16 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for List<T> {
 pub struct AttributesInput(pub IndexMap<String, Option<String>>);
 
 impl AttributesInput {
+    /// Applies the entries to stored attributes. `null` removes an attribute, and so does an empty value.
+    pub(crate) fn merge_dropping_empty(&self, attributes: &mut Attributes) {
+        for (name, value) in &self.0 {
+            match value.as_ref().filter(|value| !value.is_empty()) {
+                Some(value) => drop(attributes.insert(name.clone(), value.clone())),
+                None => drop(attributes.shift_remove(name)),
+            }
+        }
+    }
+
     /// The entries that are not `null`.
     pub fn to_attributes(&self) -> Attributes {
         self.0.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect()

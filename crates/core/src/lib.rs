@@ -17,6 +17,7 @@ pub mod brokers;
 pub mod cache;
 pub mod changes;
 pub mod client_policies;
+pub mod client_registration;
 pub mod client_scopes;
 pub mod clients;
 pub mod components;

@@ -2,9 +2,8 @@
 
 use std::collections::HashSet;
 
-use keyraft_model::{Client, ClientUuid, Realm, RealmId, RoleId, User, UserId, credential_type};
-pub use keyraft_store::realm_lists::RealmSummary;
-use keyraft_store::{RealmParts, clients, credentials, realm_lists, realm_parts, realms, roles, users};
+use keyraft_model::{Client, ClientUuid, Realm, RealmId, User, UserId, credential_type};
+use keyraft_store::{RealmParts, clients, credentials, realm_lists, realm_parts, realms, users};
 
 use crate::{
     Core, Error, RealmView,
@@ -13,6 +12,7 @@ use crate::{
     users::UserQuery,
 };
 
+pub use keyraft_store::realm_lists::RealmSummary;
 fn values<T>(found: Vec<keyraft_store::Versioned<T>>) -> Vec<T> {
     found.into_iter().map(|found| found.value).collect()
 }
@@ -173,21 +173,5 @@ impl Core {
             }
         }
         Ok(names)
-    }
-
-    /// A page of the users who hold a role directly.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn list_users_with(
-        &self,
-        realm: &RealmView,
-        role: &RoleId,
-        first: i64,
-        max: Option<i64>,
-    ) -> Result<Vec<User>, Error> {
-        Ok(values(
-            roles::users_with(&self.store, &realm.realm.id, role, first, max.unwrap_or(i64::MAX)).await?,
-        ))
     }
 }

@@ -6,12 +6,15 @@
 pub mod bounds;
 pub mod pairwise;
 
-use keyraft_model::{ProtocolMapper, Rest, RoleId};
+use keyraft_model::{Operation, ProtocolMapper, ResourceType, Rest, RoleId};
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Core, Error, RealmView,
-    actor::Actor,
-    overlay::{fits, invalid, merge_attributes, text},
+    actor::{Actor, Permission, Resource},
+    audit::Audit,
+    input::{AttributesInput, Input},
+    overlay::{fits, invalid},
     settings::mappers::MAPPERS,
 };
 
@@ -51,57 +54,115 @@ pub enum MapperOwner {
     Scope(keyraft_model::ScopeId),
 }
 
-/// Reads a mapper from Keycloak's `ProtocolMapperRepresentation`; empty configuration values are dropped, and what it
-/// says of consent, which scopes ask for and mappers do not.
-///
-/// # Errors
-/// [`Error::Invalid`] without a name (an empty one is one), a protocol or a type.
-pub fn mapper_of(given: &Rest) -> Result<ProtocolMapper, Error> {
-    let needed = |name: &'static str| {
-        let value = text(given, name).filter(|value| !value.is_empty());
-        value.map(str::to_owned).ok_or_else(|| invalid(name, format!("Protocol mapper has no {name}")))
-    };
-    let id = text(given, "id").filter(|id| !id.is_empty());
-    let mut mapper = ProtocolMapper {
-        id: id.map_or_else(|| keyraft_model::ComponentId::random().to_string(), str::to_owned),
-        name: text(given, "name").ok_or_else(|| invalid("name", "Protocol mapper has no name"))?.to_owned(),
-        protocol: needed("protocol")?,
-        protocol_mapper: needed("protocolMapper")?,
-        ..ProtocolMapper::default()
-    };
-    fits("id", &mapper.id, 36)?;
-    fits("name", &mapper.name, 255)?;
-    if let Some(config) = given.get("config").and_then(|value| value.as_object()) {
-        merge_attributes(&mut mapper.config, config);
+impl MapperOwner {
+    fn resource(&self) -> Resource<'_> {
+        match self {
+            Self::Client(id) => Resource::Client(id),
+            Self::Scope(id) => Resource::ClientScope(id),
+        }
     }
-    pairwise::salt(&mut mapper);
-    Ok(mapper)
+
+    /// The admin event for `path` below the owner's `protocol-mappers`.
+    fn audit(&self, actor: &Actor, realm: &RealmView, operation: Operation, path: &str) -> Audit {
+        let path = match self {
+            Self::Client(id) => format!("clients/{id}/protocol-mappers/{path}"),
+            Self::Scope(id) => format!("client-scopes/{id}/protocol-mappers/{path}"),
+        };
+        actor.audit(realm, operation, ResourceType::ProtocolMapper, path)
+    }
 }
 
-/// The mappers in a representation's `protocolMappers`; `None` when it has none to say.
+/// The input for creating or changing a protocol mapper.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct MapperInput {
+    /// The id. It is generated for a new mapper without one, and required in an update.
+    pub id: Option<String>,
+    /// The name, which is unique per protocol and may be empty.
+    pub name: Option<String>,
+    /// `openid-connect` or `saml`.
+    pub protocol: Option<String>,
+    /// The provider id, one of [`TYPES`].
+    pub protocol_mapper: Option<String>,
+    /// The whole configuration. Empty values are dropped.
+    pub config: Option<AttributesInput>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: Rest,
+}
+
+impl Input for MapperInput {
+    const CLASS: &'static str = "ProtocolMapperRepresentation";
+}
+
+impl From<&ProtocolMapper> for MapperInput {
+    fn from(mapper: &ProtocolMapper) -> Self {
+        let config = mapper.config.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
+        Self {
+            id: Some(mapper.id.clone()),
+            name: Some(mapper.name.clone()),
+            protocol: Some(mapper.protocol.clone()),
+            protocol_mapper: Some(mapper.protocol_mapper.clone()),
+            config: Some(AttributesInput(config.collect())),
+            extra: Rest::new(),
+        }
+    }
+}
+
+impl MapperInput {
+    /// The provider id, if it is one of [`TYPES`].
+    fn known_type(&self) -> Result<&str, Error> {
+        let known = self.protocol_mapper.as_deref().filter(|kind| TYPES.contains(kind));
+        known.ok_or(Error::NotFound("protocol mapper provider"))
+    }
+
+    /// The mapper to store.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] without a name, a protocol or a type.
+    fn to_mapper(&self) -> Result<ProtocolMapper, Error> {
+        let missing = |field: &str| invalid(field, format!("Protocol mapper has no {field}"));
+        let filled = |value: &Option<String>| value.clone().filter(|value| !value.is_empty());
+        let mut mapper = ProtocolMapper {
+            id: filled(&self.id).unwrap_or_else(|| keyraft_model::ComponentId::random().to_string()),
+            name: self.name.clone().ok_or_else(|| missing("name"))?,
+            protocol: filled(&self.protocol).ok_or_else(|| missing("protocol"))?,
+            protocol_mapper: filled(&self.protocol_mapper).ok_or_else(|| missing("protocolMapper"))?,
+            ..ProtocolMapper::default()
+        };
+        fits("id", &mapper.id, 36)?;
+        fits("name", &mapper.name, 255)?;
+        if let Some(config) = &self.config {
+            config.merge_dropping_empty(&mut mapper.config);
+        }
+        pairwise::salt(&mut mapper);
+        Ok(mapper)
+    }
+}
+
+/// The mappers in the `protocolMappers` of a client or client scope. Their types need not be known.
 ///
 /// # Errors
-/// As [`mapper_of`]; [`Error::Conflict`] for two of one name.
-pub fn mappers_of(given: &Rest) -> Result<Option<Vec<ProtocolMapper>>, Error> {
-    let Some(list) = given.get("protocolMappers").and_then(|value| value.as_array()) else { return Ok(None) };
-    let mut mappers: Vec<ProtocolMapper> = Vec::with_capacity(list.len());
-    for given in list.iter().filter_map(|value| value.as_object()) {
-        let mapper = mapper_of(given)?;
+/// [`Error::Invalid`]; [`Error::Conflict`] for two with the same name.
+pub(crate) fn mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
+    let mut mappers: Vec<ProtocolMapper> = Vec::with_capacity(inputs.len());
+    for input in inputs {
+        let mapper = input.to_mapper()?;
         if mappers.iter().any(|other| is_same_name(other, &mapper)) {
             return Err(Error::Conflict { what: "protocol mapper", name: mapper.name });
         }
         mappers.push(mapper);
     }
-    Ok(Some(mappers))
+    Ok(mappers)
 }
 
-/// The mappers of something that is made, `None` being none. Keycloak writes down what a mapper of ID tokens does at
-/// userinfo when it comes with its client or scope, and not when it is added to one.
+/// The mappers of a new client or client scope. Keycloak copies `id.token.claim` to `userinfo.token.claim` for these,
+/// but not for a mapper that is added later.
 ///
 /// # Errors
 /// As [`mappers_of`].
-pub fn first_mappers_of(given: &Rest) -> Result<Vec<ProtocolMapper>, Error> {
-    let mut mappers = mappers_of(given)?.unwrap_or_default();
+pub(crate) fn first_mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
+    let mut mappers = mappers_of(inputs)?;
     for mapper in mappers.iter_mut().filter(|mapper| mapper.protocol_mapper.starts_with("oidc-")) {
         if let Some(value) = mapper.config.get("id.token.claim").cloned() {
             mapper.config.entry("userinfo.token.claim".to_owned()).or_insert(value);
@@ -111,25 +172,61 @@ pub fn first_mappers_of(given: &Rest) -> Result<Vec<ProtocolMapper>, Error> {
 }
 
 impl Core {
+    /// Adds a mapper and returns its id.
+    ///
+    /// # Errors
+    /// As [`Core::add_mappers`].
+    pub async fn add_mapper(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        input: &MapperInput,
+    ) -> Result<String, Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        input.known_type()?;
+        let mapper = input.to_mapper()?;
+        let audit = owner.audit(actor, realm, Operation::Create, "models").created(&mapper.id).input(input);
+        self.insert_mappers(actor, realm, owner, std::slice::from_ref(&mapper), &audit).await?;
+        Ok(mapper.id)
+    }
+
     /// Adds mappers, all or none.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when a name is taken, [`Error::Denied`] for a role that the caller may not give.
+    /// [`Error::NotFound`] for an unknown type, [`Error::Invalid`], [`Error::Conflict`] if a name is taken;
+    /// [`Error::Denied`], also for a role that the caller may not grant.
     pub async fn add_mappers(
         &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        inputs: &[MapperInput],
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        let added = inputs.iter().map(|input| input.known_type().and_then(|_| input.to_mapper()));
+        let added = added.collect::<Result<Vec<_>, _>>()?;
+        let audit = owner
+            .audit(actor, realm, Operation::Create, "add-models")
+            .representation("[ProtocolMapperRepresentation]", || {
+                inputs.iter().map(Input::to_object).collect()
+            });
+        self.insert_mappers(actor, realm, owner, &added, &audit).await
+    }
+
+    async fn insert_mappers(
+        &self,
+        actor: &Actor,
         realm: &RealmView,
         owner: &MapperOwner,
         added: &[ProtocolMapper],
-        actor: &Actor,
+        audit: &Audit,
     ) -> Result<(), Error> {
         for mapper in added {
             self.may_map(realm, mapper, actor).await?;
         }
         self.check_owner(realm, owner, added).await?;
-        if let [_mapper] = added {
-            // TODO-AUDIT audit::made(&mapper.id);
-        }
-        self.change_mappers(realm, owner, |mappers| {
+        self.change_mappers(audit, realm, owner, |mappers| {
             for mapper in added {
                 if mappers.iter().any(|other| is_same_name(other, mapper) || other.id == mapper.id) {
                     return Err(Error::Conflict { what: "protocol mapper", name: mapper.name.clone() });
@@ -144,24 +241,27 @@ impl Core {
     /// Replaces type and configuration of a mapper; name and protocol stay, as in Keycloak.
     ///
     /// # Errors
-    /// [`Error::NotFound`], [`Error::Denied`] for a role that the caller may not give.
+    /// [`Error::NotFound`], also for an unknown type; [`Error::Invalid`] if the input has another id;
+    /// [`Error::Denied`], also for a role that the caller may not grant.
     pub async fn update_mapper(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         owner: &MapperOwner,
         id: &str,
-        given: &Rest,
-        actor: &Actor,
+        input: &MapperInput,
     ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
         let mappers = self.mappers(realm, owner).await?;
         let mut mapper =
             mappers.into_iter().find(|mapper| mapper.id == id).ok_or(Error::NotFound("protocol mapper"))?;
-        if let Some(kind) = text(given, "protocolMapper") {
-            kind.clone_into(&mut mapper.protocol_mapper);
+        input.known_type()?.clone_into(&mut mapper.protocol_mapper);
+        if input.id.as_deref() != Some(id) {
+            return Err(invalid("id", "The mapper's id does not match the path"));
         }
         let was = std::mem::take(&mut mapper.config);
-        if let Some(config) = given.get("config").and_then(|value| value.as_object()) {
-            merge_attributes(&mut mapper.config, config);
+        if let Some(config) = &input.config {
+            config.merge_dropping_empty(&mut mapper.config);
         }
         if mapper.protocol_mapper == pairwise::KIND && mapper.config(pairwise::SALT).is_none() {
             // Another salt makes everybody a stranger to the client.
@@ -172,7 +272,8 @@ impl Core {
         }
         self.may_map(realm, &mapper, actor).await?;
         self.check_owner(realm, owner, std::slice::from_ref(&mapper)).await?;
-        self.change_mappers(realm, owner, |mappers| {
+        let audit = owner.audit(actor, realm, Operation::Update, &format!("models/{id}")).input(input);
+        self.change_mappers(&audit, realm, owner, |mappers| {
             let stored = mappers.iter_mut().find(|stored| stored.id == id);
             let stored = stored.ok_or(Error::NotFound("protocol mapper"))?;
             // Whole as it was judged: with another type the same configuration may give a role.
@@ -186,9 +287,17 @@ impl Core {
     /// Removes a mapper.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn remove_mapper(&self, realm: &RealmView, owner: &MapperOwner, id: &str) -> Result<(), Error> {
-        self.change_mappers(realm, owner, |mappers| {
+    /// [`Error::Denied`].
+    pub async fn remove_mapper(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        id: &str,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        let audit = owner.audit(actor, realm, Operation::Delete, &format!("models/{id}"));
+        self.change_mappers(&audit, realm, owner, |mappers| {
             mappers.retain(|mapper| mapper.id != id);
             Ok(())
         })
@@ -229,16 +338,18 @@ impl Core {
 
     async fn change_mappers(
         &self,
+        audit: &Audit,
         realm: &RealmView,
         owner: &MapperOwner,
         change: impl Fn(&mut Vec<ProtocolMapper>) -> Result<(), Error> + Send + Sync,
     ) -> Result<(), Error> {
         match owner {
             MapperOwner::Client(id) => {
-                self.change_client(realm, id, |client| change(&mut client.protocol_mappers)).await
+                self.require_changeable(realm, id).await?;
+                self.change_client(audit, realm, id, |client| change(&mut client.protocol_mappers)).await
             }
             MapperOwner::Scope(id) => {
-                self.change_client_scope(realm, id, |scope| change(&mut scope.protocol_mappers)).await
+                self.change_client_scope(audit, realm, id, |scope| change(&mut scope.protocol_mappers)).await
             }
         }
     }
@@ -247,7 +358,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Invalid`].
-    pub async fn may_map(
+    pub(crate) async fn may_map(
         &self,
         realm: &RealmView,
         mapper: &ProtocolMapper,

@@ -1,75 +1,148 @@
 //! Roles: creating, changing and deleting them, and what they include.
 
-use keyraft_model::{ClientUuid, Rest, Role, RoleId};
+pub mod representation;
+
+use indexmap::IndexMap;
+use keyraft_model::{ClientUuid, Operation, ResourceType, Rest, Role, RoleId, User};
 use keyraft_store::{dependents::Owner, roles};
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::{
     Core, Error, RealmView,
-    actor::Actor,
-    overlay::{fits, flag, invalid, multi_attributes, text},
+    actor::{Actor, Permission, Resource},
+    audit::{Audit, IdPosition},
+    input::{Input, List, MultiAttributesInput},
+    overlay::{fits, invalid},
 };
 
 /// Longest name of a role.
 const MAX_NAME: usize = 255;
 
+/// The input for creating or changing a role, or a reference to a role in a list.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RoleInput {
+    /// In a reference, the role's id.
+    pub id: Option<String>,
+    /// The name, which creating and changing require.
+    pub name: Option<String>,
+    /// The description. As in Keycloak, an update without one removes it.
+    pub description: Option<String>,
+    /// Whether a new role gets `composites`.
+    pub composite: Option<bool>,
+    /// The roles that a new role includes.
+    pub composites: Option<CompositesInput>,
+    /// In a reference by name, whether it is a client role.
+    pub client_role: Option<bool>,
+    /// In a reference by name, the id of the role's client or realm.
+    pub container_id: Option<String>,
+    /// All attributes; `None` keeps the stored ones.
+    pub attributes: Option<MultiAttributesInput>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: Rest,
+}
+
+impl Input for RoleInput {
+    const CLASS: &'static str = "RoleRepresentation";
+}
+
+impl From<&Role> for RoleInput {
+    /// A reference to the role.
+    fn from(role: &Role) -> Self {
+        Self { id: Some(role.id.to_string()), name: Some(role.name.clone()), ..Self::default() }
+    }
+}
+
+/// The names of the roles that a new composite role includes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CompositesInput {
+    /// The realm roles.
+    pub realm: Option<List<String>>,
+    /// The client roles, by `clientId`.
+    pub client: Option<IndexMap<String, Option<List<String>>>>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: Rest,
+}
+
 impl Core {
-    /// Creates a realm role, or a role of `client`, from Keycloak's `RoleRepresentation`.
-    ///
-    /// # Errors
-    /// [`Error::Conflict`] when the name is taken, [`Error::Invalid`], also (`composites`) for a role to include
-    /// that is not there, [`Error::Denied`] for one that the caller may not give.
-    pub async fn create_role(
+    /// Checks that the actor may change the roles of `client`, or the realm roles.
+    pub(crate) async fn require_manage_roles(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         client: Option<&ClientUuid>,
-        given: &Rest,
+        resource: Resource<'_>,
+    ) -> Result<(), Error> {
+        let Some(client) = client else { return actor.require(realm, Permission::ManageRealm, resource) };
+        actor.require(realm, Permission::ManageClients, resource)?;
+        self.require_changeable(realm, client).await
+    }
+
+    /// Creates a realm role, or a role of `client`.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the name is taken; [`Error::Invalid`], with the field `composites` for an included role
+    /// that does not exist; [`Error::Denied`], also for an included role that the caller may not grant.
+    pub async fn create_role(
+        &self,
         actor: &Actor,
+        realm: &RealmView,
+        client: Option<&ClientUuid>,
+        input: &RoleInput,
     ) -> Result<Role, Error> {
-        let name = text(given, "name").ok_or_else(|| invalid("name", "role has no name"))?;
+        self.require_manage_roles(actor, realm, client, client.map_or(Resource::Realm, Resource::Client))
+            .await?;
+        let name = input.name.as_deref().ok_or_else(|| invalid("name", "role has no name"))?;
         fits("name", name, MAX_NAME)?;
-        fits("description", text(given, "description").unwrap_or_default(), MAX_NAME)?;
-        let composites = self.named_composites(realm, given).await?;
+        fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
+        let composites = self.named_composites(realm, input).await?;
         if !composites.iter().all(|role| actor.may_grant(realm, role)) {
             return Err(Error::Denied("a composite role carries more authority than its giver has"));
         }
         let role = Role {
             id: RoleId::random(),
             name: name.to_owned(),
-            description: text(given, "description").map(str::to_owned),
+            description: input.description.clone(),
             client: client.cloned(),
-            attributes: multi_attributes(given, "attributes").unwrap_or_default(),
+            attributes: input
+                .attributes
+                .as_ref()
+                .map(MultiAttributesInput::to_attributes)
+                .unwrap_or_default(),
             composites,
             ..Role::default()
         };
         if realm.roles.find_by_name(client, name).is_some() {
             return Err(Error::Conflict { what: "role", name: name.to_owned() });
         }
-        // TODO-AUDIT audit::made(role.id.as_str());
-        // TODO-AUDIT audit::named(name);
+        let audit = actor.audit(realm, Operation::Create, resource_type(&role), container_path(&role));
+        let audit = audit.created(name).input_with_id(input, &role.id, IdPosition::First);
         let (of, stored) = (&realm.realm.id, &role);
-        let inserted = self.write(async |tx| roles::insert(&tx, of, stored).await).await;
+        let inserted = self.write_audited(&audit, async |tx| roles::insert(&tx, of, stored).await).await;
         inserted.map_err(|error| taken(error, "role", name))?;
         Ok(role)
     }
 
-    /// The roles that a representation names in `composites`, if it says that it is `composite`.
-    async fn named_composites(&self, realm: &RealmView, given: &Rest) -> Result<Vec<RoleId>, Error> {
-        let named = given.get("composites").and_then(Value::as_object);
-        let Some(named) = named.filter(|_| flag(given, "composite") == Some(true)) else { return Ok(vec![]) };
+    /// The roles that an input names in `composites`, if it says that it is `composite`.
+    async fn named_composites(&self, realm: &RealmView, input: &RoleInput) -> Result<Vec<RoleId>, Error> {
+        let (Some(true), Some(named)) = (input.composite, &input.composites) else { return Ok(vec![]) };
         let mut found = Vec::new();
         let unknown = |of: &str, name: &str| {
             invalid("composites", format!("{of} Role with name {name} does not exist"))
         };
-        for name in crate::overlay::texts(named, "realm").unwrap_or_default() {
-            let role = realm.roles.find_by_name(None, &name);
-            found.push(role.ok_or_else(|| unknown("Realm", &name))?.id.clone());
+        for name in named.realm.as_deref().unwrap_or_default() {
+            let role = realm.roles.find_by_name(None, name);
+            found.push(role.ok_or_else(|| unknown("Realm", name))?.id.clone());
         }
-        let clients = named.get("client").and_then(Value::as_object);
-        for (client_id, names) in clients.into_iter().flatten() {
+        let Some(clients) = &named.client else { return Ok(found) };
+        for (client_id, names) in clients {
             // Roles of a client that is not there are passed over, as in Keycloak.
             let Some(client) = self.client(realm, client_id).await? else { continue };
-            for name in names.as_array().into_iter().flatten().filter_map(Value::as_str) {
+            for name in names.as_deref().unwrap_or_default() {
                 let role = realm.roles.find_by_name(Some(&client.client.id), name);
                 found.push(role.ok_or_else(|| unknown("Client", name))?.id.clone());
             }
@@ -77,47 +150,76 @@ impl Core {
         Ok(found)
     }
 
-    /// Replaces name, description and attributes of a role; attributes that do not come are kept. Description
-    /// is not: Keycloak takes an absent one for none.
+    /// Replaces the name, description and attributes of a role.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when the name is taken, [`Error::Invalid`], [`Error::Denied`] for a role that carries
-    /// authority: its name is what it means.
+    /// [`Error::Conflict`] if the name is taken, [`Error::Invalid`]; [`Error::Denied`], also for renaming an admin role.
     pub async fn update_role(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         role: &Role,
-        given: &Rest,
-        actor: &Actor,
+        input: &RoleInput,
     ) -> Result<(), Error> {
-        let name = text(given, "name").filter(|name| !name.is_empty());
+        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        let name = input.name.as_deref().filter(|name| !name.is_empty());
         let name = name.ok_or_else(|| invalid("name", "role has no name"))?;
         fits("name", name, MAX_NAME)?;
-        fits("description", text(given, "description").unwrap_or_default(), MAX_NAME)?;
+        fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
         if name != role.name && actor.is_admin_role(&role.id) {
             return Err(Error::Denied("an admin role keeps its name"));
         }
-        let (of, id, name) = (realm.realm.id.clone(), role.id.clone(), name.to_owned());
-        let (of, id, new_name) = (&of, &id, &name);
-        self.write(async |tx| {
+        let audit = actor.audit(realm, Operation::Update, resource_type(role), path(role)).input(input);
+        let (of, id) = (&realm.realm.id, &role.id);
+        self.write_audited(&audit, async |tx| {
             let mut found = roles::find(&tx, of, id).await?.ok_or(Error::NotFound("role"))?;
-            found.value.name.clone_from(new_name);
-            found.value.description = text(given, "description").map(str::to_owned);
-            if let Some(attributes) = multi_attributes(given, "attributes") {
-                found.value.attributes = attributes;
+            name.clone_into(&mut found.value.name);
+            found.value.description.clone_from(&input.description);
+            if let Some(attributes) = &input.attributes {
+                found.value.attributes = attributes.to_attributes();
             }
             roles::update(&tx, of, &found.value, found.ver).await?;
             Ok::<_, Error>(())
         })
         .await
-        .map_err(|error| taken(error, "role name", &name))
+        .map_err(|error| taken(error, "role name", name))
     }
 
-    /// Deletes a role. The realm's default role stays, and so do the roles that authority is made of.
+    /// Deletes a role.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for the default role, [`Error::Denied`], [`Error::NotFound`].
-    pub async fn delete_role(&self, realm: &RealmView, role: &Role, actor: &Actor) -> Result<(), Error> {
+    /// [`Error::Invalid`] for the realm's default role, [`Error::NotFound`]; [`Error::Denied`], also for a role that
+    /// the caller may not grant.
+    pub async fn delete_role(&self, actor: &Actor, realm: &RealmView, role: &Role) -> Result<(), Error> {
+        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        let recorded = || json!({"id": role.id, "name": role.name, "description": role.description});
+        let audit = actor.audit(realm, Operation::Delete, resource_type(role), path(role));
+        self.delete_role_audited(actor, realm, role, &audit.representation(RoleInput::CLASS, recorded)).await
+    }
+
+    /// Like [`Core::delete_role`], with the admin event of `roles-by-id`, which has no representation.
+    ///
+    /// # Errors
+    /// As [`Core::delete_role`].
+    pub async fn delete_role_by_id(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+    ) -> Result<(), Error> {
+        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        let audit =
+            actor.audit(realm, Operation::Delete, resource_type(role), format!("roles-by-id/{}", role.id));
+        self.delete_role_audited(actor, realm, role, &audit).await
+    }
+
+    async fn delete_role_audited(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+        audit: &Audit,
+    ) -> Result<(), Error> {
         if role.id == realm.realm.default_role {
             let sentence = format!("{} is default role of the realm and cannot be removed.", role.name);
             return Err(invalid("name", sentence));
@@ -128,15 +230,46 @@ impl Core {
         }
         let (of, id) = (&realm.realm.id, &role.id);
         let was_there = self
-            .delete_in_batches(
-                &crate::audit::Audit::default(), /* TODO-AUDIT */
-                of,
-                Owner::Role(id),
-                async |tx| roles::delete(&tx, of, id).await,
-            )
+            .delete_in_batches(audit, of, Owner::Role(id), async |tx| roles::delete(&tx, of, id).await)
             .await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("role")) }
     }
+
+    /// A page of the users who hold a role directly.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn list_role_members(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+        first: i64,
+        max: Option<i64>,
+    ) -> Result<Vec<User>, Error> {
+        let permission = if role.client.is_some() {
+            Permission::ViewClientRoleMembers
+        } else {
+            Permission::ViewRoleMembers
+        };
+        actor.require(realm, permission, Resource::Role(&role.id))?;
+        let found = roles::users_with(&self.store, &realm.realm.id, &role.id, first, max.unwrap_or(i64::MAX));
+        Ok(found.await?.into_iter().map(|user| user.value).collect())
+    }
+}
+
+/// The resource type of a role's admin events.
+pub(crate) fn resource_type(role: &Role) -> ResourceType {
+    if role.client.is_some() { ResourceType::ClientRole } else { ResourceType::RealmRole }
+}
+
+/// The admin API's path of a role.
+pub(crate) fn path(role: &Role) -> String {
+    format!("{}/{}", container_path(role), role.name)
+}
+
+fn container_path(role: &Role) -> String {
+    role.client.as_ref().map_or_else(|| "roles".to_owned(), |client| format!("clients/{client}/roles"))
 }
 
 /// A taken key by the name that is taken.

@@ -1,6 +1,7 @@
 //! A client: an application that asks for tokens.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::{Attributes, ClientUuid, Rest, ScopeId, Secrets};
 
@@ -68,6 +69,9 @@ pub struct Client {
 }
 
 impl Client {
+    /// The field that maps the host of each registered cluster node to its registration time in Unix seconds.
+    pub const REGISTERED_NODES: &str = "registeredNodes";
+
     /// The attribute of that name, when it is set and not empty.
     pub fn attribute(&self, name: &str) -> Option<&str> {
         self.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty())
@@ -101,6 +105,30 @@ impl Client {
     /// What people call it: its name, else its `client_id`.
     pub fn title(&self) -> &str {
         self.name.as_deref().filter(|name| !name.trim().is_empty()).unwrap_or(&self.client_id)
+    }
+
+    /// The hosts of the registered cluster nodes.
+    pub fn registered_nodes(&self) -> impl Iterator<Item = &str> {
+        let nodes = self.rest.get(Self::REGISTERED_NODES).and_then(Value::as_object);
+        nodes.into_iter().flatten().map(|(host, _)| host.as_str())
+    }
+
+    /// Registers a cluster node, or renews its registration.
+    pub fn register_node(&mut self, host: &str, now_secs: i64) {
+        let nodes = self.rest.entry(Self::REGISTERED_NODES).or_insert_with(|| Rest::new().into());
+        if let Some(nodes) = nodes.as_object_mut() {
+            nodes.insert(host.to_owned(), now_secs.into());
+        }
+    }
+
+    /// Removes a cluster node. The field is removed with the last one.
+    pub fn unregister_node(&mut self, host: &str) {
+        if let Some(nodes) = self.rest.get_mut(Self::REGISTERED_NODES).and_then(Value::as_object_mut) {
+            nodes.shift_remove(host);
+            if nodes.is_empty() {
+                self.rest.shift_remove(Self::REGISTERED_NODES);
+            }
+        }
     }
 }
 

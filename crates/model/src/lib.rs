@@ -8,6 +8,7 @@
 pub mod action_id;
 pub mod admin_event;
 pub mod client;
+pub mod client_policy;
 pub mod client_scope;
 pub mod clock;
 pub mod component;
@@ -19,6 +20,7 @@ pub mod federated_identity;
 pub mod flow;
 pub mod group;
 pub mod id;
+pub mod initial_access;
 mod names;
 pub mod organization;
 pub mod realm;
@@ -31,6 +33,7 @@ pub mod user_attribute;
 
 pub use admin_event::{Operation, ResourceType};
 pub use client::{Client, ProtocolMapper};
+pub use client_policy::{ClientPolicy, ClientProfile};
 pub use client_scope::ClientScope;
 pub use clock::{DurationMs, UnixMs};
 pub use component::Component;
@@ -44,6 +47,7 @@ pub use id::{
     ClientUuid, ComponentId, CredentialId, FlowId, GroupId, InvitationId, OrganizationId, RealmId, RoleId,
     ScopeId, UserId,
 };
+pub use initial_access::InitialAccess;
 pub use organization::{Domain, Invitation, Membership, Organization};
 pub use realm::Realm;
 pub use required_action::RequiredAction;

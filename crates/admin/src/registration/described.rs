@@ -1,8 +1,8 @@
 //! A client in the words of OpenID Connect Dynamic Client Registration 1.0 section 2, and RFC 7591 section 2.
 
 use http::StatusCode;
-use keyraft_core::{RealmView, mappers::pairwise};
-use keyraft_model::{Client, ProtocolMapper, Rest};
+use keyraft_core::RealmView;
+use keyraft_model::{Client, Rest};
 use serde_json::{Value, json};
 
 use crate::{
@@ -108,12 +108,8 @@ pub(super) fn complete(given: &Rest, client: &mut Rest) {
     }
 }
 
-/// Makes an update delete the redirect URIs and attributes whose metadata it omits (RFC 7592 section 2.2).
-///
-/// An omitted `scope` or `grant_types` changes nothing, as in Keycloak: a reset would delete the service account.
-pub(super) fn delete_omitted(client: &mut Rest) {
-    client.entry("redirectUris").or_insert_with(|| json!([]));
-    let Some(Value::Object(attributes)) = client.get_mut("attributes") else { return };
+/// The attributes that metadata can set, and that an update therefore deletes if it omits them.
+pub(super) fn attributes() -> Vec<&'static str> {
     let tables = ALGORITHMS.into_iter().chain(ATTRIBUTES).chain(ANSWERS).chain(SWITCHES);
     let others = [
         ONLY_METHOD,
@@ -125,9 +121,7 @@ pub(super) fn delete_omitted(client: &mut Rest) {
         "use.jwks.string",
         "use.jwks.url",
     ];
-    for name in tables.map(|(_, attribute)| attribute).chain(others) {
-        attributes.entry(name).or_insert(Value::Null);
-    }
+    tables.map(|(_, attribute)| attribute).chain(others).collect()
 }
 
 /// Removes `openid` from the client's scopes and returns whether it was there.
@@ -141,36 +135,6 @@ pub(super) fn take_openid(realm: &RealmView, client: &mut Rest) -> bool {
         scopes.retain(|scope| scope != OPENID);
     }
     scopes.len() < count
-}
-
-/// The mappers of a client whose subjects are pairwise in that sector; nothing where they are so already.
-///
-/// A mapper that is there keeps its salt: with another, everybody would be a stranger to the application.
-pub(super) fn pairwise_mappers(
-    current: &[ProtocolMapper],
-    sector: Option<&str>,
-) -> Option<Vec<ProtocolMapper>> {
-    let mut mappers = current.to_vec();
-    if !mappers.iter().any(|mapper| mapper.protocol_mapper == pairwise::KIND) {
-        mappers.push(ProtocolMapper {
-            name: "pairwise subject identifier".to_owned(),
-            protocol: "openid-connect".to_owned(),
-            protocol_mapper: pairwise::KIND.to_owned(),
-            ..ProtocolMapper::default()
-        });
-    }
-    for mapper in mappers.iter_mut().filter(|mapper| mapper.protocol_mapper == pairwise::KIND) {
-        mapper.config.retain(|name, _| name != pairwise::SECTOR);
-        mapper.config.extend(sector.map(|uri| (pairwise::SECTOR.to_owned(), uri.to_owned())));
-    }
-    (mappers != current).then_some(mappers)
-}
-
-/// The mappers of a client whose subjects are public; nothing where they are so already.
-pub(super) fn public_mappers(current: &[ProtocolMapper]) -> Option<Vec<ProtocolMapper>> {
-    let mut mappers = current.to_vec();
-    mappers.retain(|mapper| mapper.protocol_mapper != pairwise::KIND);
-    (mappers != current).then_some(mappers)
 }
 
 /// Members that switch something on or off.

@@ -3,49 +3,17 @@
 use keyraft_core::{
     RealmView,
     actor::{Actor, Permission},
-    realms::MASKED,
+    clients::{self, VisibleClient},
 };
-use keyraft_model::{Client, ClientScope, ProtocolMapper, ScopeId};
+use keyraft_model::{ClientScope, ProtocolMapper};
 use serde_json::{Value, json};
 
 use super::{Members, plain, put, put_some};
 
-/// What the caller may see and do with a client.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Reach {
-    /// He has all the authority that its service account has.
-    pub(crate) covers: bool,
-    /// Authority is made of its roles, so that nobody changes it.
-    pub(crate) is_management: bool,
-}
-
-/// A client as Keycloak's `ClientRepresentation`. A secret that would open more authority than the caller has
-/// is masked; a public client's is not shown at all.
-pub(crate) fn client(realm: &RealmView, client: &Client, by: &Actor, reach: Reach) -> Members {
-    let mut shown = plain(client);
-    let names = |ids: &[ScopeId]| {
-        realm.scopes_of(ids).map(|scope| Value::from(scope.name.clone())).collect::<Vec<_>>()
-    };
-    put(&mut shown, "defaultClientScopes", names(&client.default_client_scopes));
-    put(&mut shown, "optionalClientScopes", names(&client.optional_client_scopes));
-    shown.shift_remove("registrationAccessToken");
-    let nodes = "registeredNodes";
-    if shown.get(nodes).and_then(Value::as_object).is_some_and(Members::is_empty) {
-        shown.shift_remove(nodes);
-    }
-    if client.public_client {
-        shown.shift_remove("secret");
-    } else if !reach.covers && client.secret.is_some() {
-        put(&mut shown, "secret", MASKED);
-    }
-    if !reach.covers
-        && let Some(Value::Object(attributes)) = shown.get_mut("attributes")
-    {
-        for (_, value) in attributes.iter_mut().filter(|(name, _)| Client::is_secret_attribute(name)) {
-            *value = MASKED.into();
-        }
-    }
-    let manage = by.has(Permission::ManageClients) && !reach.is_management;
+/// A client as Keycloak's `ClientRepresentation`, with the caller's `access`.
+pub(crate) fn client(realm: &RealmView, visible: &VisibleClient, by: &Actor) -> Members {
+    let mut shown = clients::representation(realm, &visible.client);
+    let manage = by.has(Permission::ManageClients) && !visible.is_management;
     put(
         &mut shown,
         "access",

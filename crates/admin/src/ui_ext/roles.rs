@@ -132,6 +132,6 @@ pub(crate) async fn delete(mut cx: Context) -> Result<Reply, Error> {
         Holder::Scope(scope) => RolesOf::Scope(scope),
         Holder::Role(role) => RolesOf::Role(role),
     };
-    cx.core.take_roles(&cx.realm, from, &roles, &cx.actor).await?;
+    cx.core.take_roles_by_id(&cx.actor, &cx.realm, from, &roles).await?;
     Ok(Reply::Nothing)
 }

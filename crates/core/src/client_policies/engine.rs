@@ -3,7 +3,10 @@
 use std::{collections::HashMap, sync::Arc};
 
 use keyraft_crypto::digest;
-use keyraft_model::Realm;
+use keyraft_model::{
+    ClientProfile, Realm,
+    client_policy::{PolicyCondition, PolicyList, ProfileExecutor},
+};
 
 use super::{
     Context, Effects, Violation,
@@ -11,7 +14,7 @@ use super::{
     executors::{self, Executor},
     proposal::Proposal,
     provider::Config,
-    stored::{self, GLOBAL_PROFILES, Mode, Reference},
+    stored::{self, GLOBAL_PROFILES, Mode},
     violation::Verdict,
 };
 
@@ -44,8 +47,8 @@ struct Profile {
 impl ClientPolicies {
     /// Compiles the policies that `realm` stores.
     pub fn of(realm: &Realm) -> Self {
-        let mut stored =
-            serde_json::json!([realm.rest.get("clientPolicies"), realm.rest.get("clientProfiles")]);
+        let lists = [PolicyList::Policies, PolicyList::Profiles];
+        let mut stored = serde_json::json!(lists.map(|list| realm.stored_policy_list(list)));
         stored.sort_all_objects();
         let hash = digest::sha256(stored.to_string().as_bytes());
         Self { policies: compile(realm), fingerprint: hash.first_chunk().copied().unwrap_or_default() }
@@ -146,12 +149,12 @@ impl Policy {
 }
 
 fn compile(realm: &Realm) -> Result<Vec<Policy>, String> {
-    let mut enabled = stored::policies(realm.rest.get("clientPolicies"))?;
+    let mut enabled = stored::policies(realm)?;
     enabled.retain(|policy| policy.enabled == Some(true));
     if enabled.is_empty() {
         return Ok(Vec::new());
     }
-    let own = stored::profiles(realm.rest.get("clientProfiles"));
+    let own = stored::profiles(realm);
     let mut profiles: HashMap<&str, Arc<Profile>> = HashMap::new();
     let mut policies = Vec::new();
     for policy in &enabled {
@@ -176,14 +179,14 @@ fn compile(realm: &Realm) -> Result<Vec<Policy>, String> {
     Ok(policies)
 }
 
-fn condition(reference: &Reference) -> Compiled<Voter> {
+fn condition(reference: &PolicyCondition) -> Compiled<Voter> {
     let id = &reference.id;
     let provider = conditions::find(id).ok_or_else(|| format!("the condition '{id}' is unknown"))?;
     Voter::new(provider, Config::new(reference.configuration.as_ref()))
         .map_err(|invalid| format!("in the condition '{id}', {invalid}"))
 }
 
-fn profile(own: Result<&[stored::Profile], &String>, name: &str) -> Profile {
+fn profile(own: Result<&[ClientProfile], &String>, name: &str) -> Profile {
     let found = own.map_err(String::clone).and_then(|own| {
         let found = own.iter().chain(GLOBAL_PROFILES.iter()).find(|profile| profile.name == name);
         found.ok_or_else(|| format!("the profile '{name}' does not exist"))
@@ -193,7 +196,7 @@ fn profile(own: Result<&[stored::Profile], &String>, name: &str) -> Profile {
         Err(why) => return Profile { executors: vec![Err(why)], unsupported: Vec::new() },
     };
     let mut unsupported = Vec::new();
-    let executors = references.iter().map(|Reference { id, configuration }| {
+    let executors = references.iter().map(|ProfileExecutor { id, configuration }| {
         let provider = executors::find(id).ok_or_else(|| format!("the executor '{id}' is unknown"))?;
         let config = Config::new(configuration.as_ref());
         unsupported

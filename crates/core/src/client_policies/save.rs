@@ -1,7 +1,10 @@
 //! Validates and stores the client profiles and policies that the admin API receives.
 
-use keyraft_model::Rest;
-use serde_json::{Value, json};
+use keyraft_model::{
+    ClientPolicy, ClientProfile, Rest,
+    client_policy::{PolicyCondition, ProfileExecutor},
+};
+use serde::{Deserialize, Serialize};
 
 use super::{
     conditions::{self, Voter},
@@ -12,8 +15,85 @@ use super::{
 };
 use crate::{
     Core, Error, RealmView,
-    overlay::{flag, invalid, objects, text, texts},
+    actor::{Actor, Permission, Resource},
+    audit::Audit,
+    input::{Input, List},
+    overlay::invalid,
 };
+
+/// The input that replaces a realm's client profiles.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClientProfilesInput {
+    /// All of the realm's own profiles.
+    pub profiles: Option<List<ClientProfileInput>>,
+}
+
+impl Input for ClientProfilesInput {
+    const CLASS: &'static str = "ClientProfilesRepresentation";
+}
+
+/// One client profile.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClientProfileInput {
+    /// The name, which is required and unique.
+    pub name: Option<String>,
+    /// The description.
+    pub description: Option<String>,
+    /// The executors, in the order in which they run.
+    pub executors: Option<List<ExecutorInput>>,
+}
+
+/// One executor of a profile.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ExecutorInput {
+    /// The provider id.
+    pub executor: Option<String>,
+    /// The configuration, which is required. The provider defines its keys and their types.
+    pub configuration: Option<Rest>,
+}
+
+/// The input that replaces a realm's client policies.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClientPoliciesInput {
+    /// All of the realm's policies.
+    pub policies: Option<List<ClientPolicyInput>>,
+}
+
+impl Input for ClientPoliciesInput {
+    const CLASS: &'static str = "ClientPoliciesRepresentation";
+}
+
+/// One client policy.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClientPolicyInput {
+    /// The name, which is required and unique.
+    pub name: Option<String>,
+    /// The description.
+    pub description: Option<String>,
+    /// Whether the policy runs; it does not by default.
+    pub enabled: Option<bool>,
+    /// The rule for counting the votes of the conditions.
+    pub mode: Option<String>,
+    /// The conditions.
+    pub conditions: Option<List<ConditionInput>>,
+    /// The names of the profiles to apply.
+    pub profiles: Option<List<String>>,
+}
+
+/// One condition of a policy.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ConditionInput {
+    /// The provider id.
+    pub condition: Option<String>,
+    /// The configuration. The provider defines its keys and their types.
+    pub configuration: Option<Rest>,
+}
 
 fn refuse<T>(rule: impl Into<String>) -> Result<T, Error> {
     Err(invalid("client policies", rule))
@@ -21,13 +101,13 @@ fn refuse<T>(rule: impl Into<String>) -> Result<T, Error> {
 
 /// The names of a list's entries, which must be present and unique.
 fn names<'a>(
-    list: impl Iterator<Item = &'a Rest>,
+    list: impl Iterator<Item = Option<&'a str>>,
     nameless: &str,
     twice: &str,
 ) -> Result<Vec<&'a str>, Error> {
     let mut names: Vec<&str> = Vec::new();
-    for entry in list {
-        let Some(name) = text(entry, "name").filter(|name| !name.is_empty()) else { return refuse(nameless) };
+    for name in list {
+        let Some(name) = name.filter(|name| !name.is_empty()) else { return refuse(nameless) };
         if names.contains(&name) {
             return refuse(twice);
         }
@@ -36,115 +116,116 @@ fn names<'a>(
     Ok(names)
 }
 
-fn profile(given: &Rest) -> Result<Value, Error> {
-    let mut kept = Rest::new();
-    for name in ["name", "description"] {
-        kept.extend(text(given, name).map(|value| (name.to_owned(), json!(value))));
-    }
-    let mut executors = Vec::new();
-    for executor in objects(given, "executors") {
-        let name = text(executor, "executor").unwrap_or_default();
-        let configuration = executor.get("configuration").filter(|value| value.is_object());
-        let config = Config::new(configuration.and_then(Value::as_object));
-        if executors::find(name).is_none_or(|provider| (provider.build)(config).is_err()) {
-            return refuse(
-                "proposed client profile contains the executor, which does not have valid provider, or has \
-                 invalid configuration.",
-            );
-        }
-        let configuration =
-            configuration.ok_or_else(|| Error::Internal("an executor without configuration".into()))?;
-        executors.push(json!({"executor": name, "configuration": configuration}));
-    }
-    if given.contains_key("executors") {
-        kept.insert("executors".into(), executors.into());
-    }
-    Ok(kept.into())
+fn profile(input: &ClientProfileInput) -> Result<ClientProfile, Error> {
+    let executors = input.executors.as_ref().map(|list| list.iter().map(executor).collect());
+    Ok(ClientProfile {
+        name: input.name.clone().unwrap_or_default(),
+        description: input.description.clone(),
+        executors: executors.transpose()?,
+        rest: Rest::new(),
+    })
 }
 
-fn policy(given: &Rest, profiles: &[String]) -> Result<Value, Error> {
-    let name = text(given, "name").unwrap_or_default();
-    if text(given, "mode").is_some_and(|mode| Mode::parse(mode).is_none()) {
+fn executor(input: &ExecutorInput) -> Result<ProfileExecutor, Error> {
+    let id = input.executor.clone().unwrap_or_default();
+    let config = Config::new(input.configuration.as_ref());
+    if executors::find(&id).is_none_or(|provider| (provider.build)(config).is_err()) {
+        return refuse(
+            "proposed client profile contains the executor, which does not have valid provider, or has \
+             invalid configuration.",
+        );
+    }
+    if input.configuration.is_none() {
+        return Err(Error::Internal("an executor without configuration".into()));
+    }
+    Ok(ProfileExecutor { id, configuration: input.configuration.clone() })
+}
+
+fn policy(input: &ClientPolicyInput, profiles: &[&str]) -> Result<ClientPolicy, Error> {
+    let name = input.name.clone().unwrap_or_default();
+    if input.mode.as_deref().is_some_and(|mode| Mode::parse(mode).is_none()) {
         return refuse(format!("Policy {name} has invalid mode"));
     }
     let mut conditions = Vec::new();
-    for condition in objects(given, "conditions") {
-        let provider = text(condition, "condition").unwrap_or_default();
-        let Some(known) = conditions::find(provider) else {
-            return refuse(format!("Policy {name} contains invalid condition {provider}"));
+    for condition in input.conditions.as_deref().unwrap_or_default() {
+        let id = condition.condition.clone().unwrap_or_default();
+        let Some(known) = conditions::find(&id) else {
+            return refuse(format!("Policy {name} contains invalid condition {id}"));
         };
-        let configuration = condition.get("configuration").cloned().unwrap_or_else(|| json!({}));
-        if let Err(invalid) = Voter::new(known, Config::new(configuration.as_object())) {
-            return refuse(format!("Invalid {provider} configuration - {invalid}"));
+        let configuration = condition.configuration.clone().unwrap_or_default();
+        if let Err(invalid) = Voter::new(known, Config::new(Some(&configuration))) {
+            return refuse(format!("Invalid {id} configuration - {invalid}"));
         }
-        conditions.push(json!({"condition": provider, "configuration": configuration}));
+        conditions.push(PolicyCondition { id, configuration: Some(configuration) });
     }
-    let named = texts(given, "profiles").unwrap_or_default();
-    let is_known = |name: &&String| profiles.contains(name) || stored::is_global_profile(name);
+    let named = input.profiles.clone().unwrap_or_default().0;
+    let is_known = |name: &str| profiles.contains(&name) || stored::is_global_profile(name);
     if let Some(unknown) = named.iter().find(|name| !is_known(name)) {
         return refuse(format!("Policy {name} contains invalid profile {unknown}"));
     }
-    let mut kept = Rest::new();
-    for member in ["name", "description"] {
-        kept.extend(text(given, member).map(|value| (member.to_owned(), json!(value))));
-    }
-    kept.insert("enabled".into(), json!(flag(given, "enabled").unwrap_or(false)));
-    kept.extend(text(given, "mode").map(|mode| ("mode".to_owned(), json!(mode))));
-    kept.insert("conditions".into(), conditions.into());
-    kept.insert("profiles".into(), json!(named));
-    Ok(kept.into())
+    Ok(ClientPolicy {
+        name,
+        description: input.description.clone(),
+        enabled: Some(input.enabled.unwrap_or(false)),
+        mode: input.mode.clone(),
+        conditions: Some(conditions),
+        profiles: Some(named),
+        rest: Rest::new(),
+    })
 }
 
 impl Core {
-    /// Replaces a realm's client profiles.
+    /// Replaces a realm's client profiles. It writes no admin event.
     ///
     /// # Errors
-    /// [`Error::Invalid`] with Keycloak's message; [`Error::Internal`] where Keycloak answers 500.
-    pub async fn set_client_profiles(&self, view: &RealmView, given: &Rest) -> Result<(), Error> {
+    /// [`Error::Denied`]; [`Error::Invalid`] with Keycloak's message; [`Error::Internal`] where Keycloak answers 500.
+    pub async fn set_client_profiles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ClientProfilesInput,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let proposed = input.profiles.as_deref().unwrap_or_default();
         let named = names(
-            objects(given, "profiles"),
+            proposed.iter().map(|profile| profile.name.as_deref()),
             "client profile without its name not allowed.",
             "proposed client profile name duplicated.",
         )?;
         if let Some(name) = named.iter().find(|name| stored::is_global_profile(name)) {
             return refuse(format!("Proposed profile name '{name}' is duplicated as a global profile"));
         }
-        let profiles = objects(given, "profiles").map(profile).collect::<Result<Vec<_>, _>>()?;
-        let kept = json!({"profiles": profiles});
-        stored::profiles(Some(&kept)).map_err(|why| invalid("client policies", why))?;
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            realm.rest.insert("clientProfiles".into(), kept.clone());
-            Ok(())
+        let profiles = proposed.iter().map(profile).collect::<Result<Vec<_>, _>>()?;
+        self.change_realm(&Audit::default(), realm, |realm| {
+            realm.set_client_profiles(&profiles);
+            stored::profiles(realm).map(drop).or_else(refuse)
         })
         .await
     }
 
-    /// Replaces a realm's client policies.
+    /// Replaces a realm's client policies. It writes no admin event.
     ///
     /// # Errors
     /// As [`Core::set_client_profiles`].
-    pub async fn set_client_policies(&self, view: &RealmView, given: &Rest) -> Result<(), Error> {
+    pub async fn set_client_policies(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ClientPoliciesInput,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let proposed = input.policies.as_deref().unwrap_or_default();
         names(
-            objects(given, "policies"),
+            proposed.iter().map(|policy| policy.name.as_deref()),
             "client policy without name not allowed",
             "proposed client policy name duplicated",
         )?;
-        let profiles: Vec<String> = view
-            .realm
-            .rest
-            .get("clientProfiles")
-            .and_then(Value::as_object)
-            .into_iter()
-            .flat_map(|kept| objects(kept, "profiles").filter_map(|profile| text(profile, "name")))
-            .map(str::to_owned)
-            .collect();
-        let policies = objects(given, "policies")
-            .map(|given| policy(given, &profiles))
-            .collect::<Result<Vec<_>, _>>()?;
-        let kept = json!({"policies": policies});
-        stored::policies(Some(&kept)).map_err(|why| invalid("client policies", why))?;
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            realm.rest.insert("clientPolicies".into(), kept.clone());
+        let profiles = realm.realm.client_profile_names();
+        let policies =
+            proposed.iter().map(|input| policy(input, &profiles)).collect::<Result<Vec<_>, _>>()?;
+        self.change_realm(&Audit::default(), realm, |realm| {
+            realm.set_client_policies(&policies);
+            stored::policies(realm).or_else(refuse)?;
             for problem in unenforced(realm) {
                 tracing::warn!(realm = realm.realm, problem, "part of a client policy is not built");
             }
@@ -156,10 +237,12 @@ impl Core {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
 
-    fn given(value: &Value) -> Rest {
-        value.as_object().cloned().unwrap_or_default()
+    fn given<T: serde::de::DeserializeOwned>(value: &Value) -> T {
+        T::deserialize(value).unwrap()
     }
 
     #[test]
@@ -174,11 +257,11 @@ mod tests {
 
     #[test]
     fn policies_name_profiles_and_conditions_that_are_there() {
-        let read = |body: Value| policy(&given(&body), &["mine".to_owned()]);
+        let read = |body: Value| policy(&given(&body), &["mine"]);
 
         let kept = read(json!({"name": "q", "profiles": ["mine", "fapi-ciba"]})).expect("it is right");
         assert_eq!(
-            kept,
+            json!(kept),
             json!({"name": "q", "enabled": false, "conditions": [], "profiles": ["mine", "fapi-ciba"]})
         );
         assert!(read(json!({"name": "q", "profiles": ["nope"]})).is_err());

@@ -1,10 +1,8 @@
-//! Parses the policies and profiles that a realm stores in Keycloak's JSON form.
+//! The global profiles, the policy modes, and the limits on a realm's policies and profiles.
 
 use std::sync::LazyLock;
 
-use keyraft_model::Rest;
-use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::Value;
+use keyraft_model::{ClientPolicy, ClientProfile, Realm};
 
 /// The most policies, and the most profiles, of a realm.
 const MAX_ENTRIES: usize = 500;
@@ -12,7 +10,7 @@ const MAX_ENTRIES: usize = 500;
 const MAX_PROVIDERS: usize = 1000;
 
 /// The profiles that every realm has.
-pub(super) static GLOBAL_PROFILES: LazyLock<Vec<Profile>> = LazyLock::new(|| {
+pub(super) static GLOBAL_PROFILES: LazyLock<Vec<ClientProfile>> = LazyLock::new(|| {
     // If this did not parse, policies that name a global profile would refuse.
     serde_json::from_str(include_str!("global_profiles.json")).unwrap_or_default()
 });
@@ -44,56 +42,21 @@ impl Mode {
     }
 }
 
-/// Keycloak's `ClientPolicyRepresentation`.
-#[derive(Debug, Deserialize)]
-pub(super) struct Policy {
-    pub(super) name: String,
-    pub(super) enabled: Option<bool>,
-    pub(super) mode: Option<String>,
-    pub(super) conditions: Option<Vec<Reference>>,
-    pub(super) profiles: Option<Vec<String>>,
+/// A realm's policies. The error says why they cannot be run.
+pub(super) fn policies(realm: &Realm) -> Result<Vec<ClientPolicy>, String> {
+    let conditions = |policy: &ClientPolicy| policy.conditions.as_ref().map_or(0, Vec::len);
+    within_limits(realm.client_policies()?, "policies", conditions)
 }
 
-/// Keycloak's `ClientProfileRepresentation`.
-#[derive(Debug, Deserialize)]
-pub(super) struct Profile {
-    pub(super) name: String,
-    pub(super) executors: Option<Vec<Reference>>,
+/// A realm's own profiles. The error says why they cannot be run.
+pub(super) fn profiles(realm: &Realm) -> Result<Vec<ClientProfile>, String> {
+    let executors = |profile: &ClientProfile| profile.executors.as_ref().map_or(0, Vec::len);
+    within_limits(realm.client_profiles()?, "profiles", executors)
 }
 
-/// A provider id with its configuration.
-#[derive(Debug, Deserialize)]
-pub(super) struct Reference {
-    #[serde(alias = "condition", alias = "executor")]
-    pub(super) id: String,
-    pub(super) configuration: Option<Rest>,
-}
-
-/// Parses a realm's `clientPolicies`. The error says what is wrong.
-pub(super) fn policies(stored: Option<&Value>) -> Result<Vec<Policy>, String> {
-    list(stored, "policies", |policy: &Policy| policy.conditions.as_ref().map_or(0, Vec::len))
-}
-
-/// Parses a realm's `clientProfiles`. The error says what is wrong.
-pub(super) fn profiles(stored: Option<&Value>) -> Result<Vec<Profile>, String> {
-    list(stored, "profiles", |profile: &Profile| profile.executors.as_ref().map_or(0, Vec::len))
-}
-
-fn list<T: DeserializeOwned>(
-    stored: Option<&Value>,
-    field: &str,
-    providers: fn(&T) -> usize,
-) -> Result<Vec<T>, String> {
-    let entries = match stored {
-        None | Some(Value::Null) => None,
-        Some(Value::Object(stored)) => stored.get(field).filter(|entries| !entries.is_null()),
-        Some(_) => return Err(format!("the client {field} are not a JSON object")),
-    };
-    let Some(entries) = entries else { return Ok(Vec::new()) };
-    let entries: Vec<T> = serde_path_to_error::deserialize(entries)
-        .map_err(|error| format!("the client {field} do not parse at {}", error.path()))?;
+fn within_limits<T>(entries: Vec<T>, name: &str, providers: fn(&T) -> usize) -> Result<Vec<T>, String> {
     if entries.len() > MAX_ENTRIES || entries.iter().map(providers).sum::<usize>() > MAX_PROVIDERS {
-        return Err(format!("the client {field} exceed {MAX_ENTRIES} entries or {MAX_PROVIDERS} providers"));
+        return Err(format!("the client {name} exceed {MAX_ENTRIES} entries or {MAX_PROVIDERS} providers"));
     }
     Ok(entries)
 }

@@ -6,18 +6,24 @@ use keyraft_model::{Client, Rest};
 use serde_json::Value;
 
 use super::{ClientChange, Context, Effects, Event, Violation, conditions::Condition, proposal::Proposal};
-use crate::{Core, Error, RealmView, actor::Principal, authz, clients};
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, MASTER},
+    authz,
+    clients::{self, ClientInput},
+    input::Input,
+};
 
 /// The timeout for resolving the host names of all conditions.
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The authentication method of the caller who creates or updates a client.
 #[derive(Clone, Copy, Debug)]
-pub enum Source<'a> {
+pub(crate) enum Source {
     /// With an access token at the admin API.
-    AdminApi(&'a Principal),
+    AdminApi,
     /// With an access token at the registration endpoint.
-    AccessToken(&'a Principal),
+    AccessToken,
     /// With an initial access token.
     InitialAccessToken,
     /// With the client's registration access token.
@@ -42,51 +48,59 @@ pub struct Updater {
 }
 
 impl Core {
-    /// Looks up what the realm's conditions ask about a caller, so that running them needs no I/O.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn client_updater(
+    /// Looks up what the realm's conditions ask about the actor, so that running them needs no I/O.
+    pub(crate) async fn client_updater(
         &self,
+        actor: &Actor,
         realm: &RealmView,
-        source: Source<'_>,
-        ip: IpAddr,
-        server_url: &str,
+        source: Source,
     ) -> Result<Updater, Error> {
         let policies = realm.client_policies();
         if policies.is_empty() {
             return Ok(Updater::default());
         }
-        let (name, caller) = match source {
-            Source::AdminApi(caller) | Source::AccessToken(caller) => ("ByAuthenticatedUser", Some(caller)),
-            Source::InitialAccessToken => ("ByInitialAccessToken", None),
-            Source::RegistrationAccessToken => ("ByRegistrationAccessToken", None),
-            Source::Anonymous => ("ByAnonymous", None),
-        };
-        let hosts: Vec<&String> = policies.conditions().flat_map(Condition::hosts).collect();
+        let request = actor.request();
+        let server_url = request.issuer.as_deref().and_then(|issuer| issuer.rsplit_once("/realms/"));
         let mut updater = Updater {
-            source: name,
-            is_admin_api: matches!(source, Source::AdminApi(_)),
-            server_url: server_url.trim_end_matches('/').to_owned(),
-            hosts: tokio::time::timeout(DNS_TIMEOUT, hosts_at(hosts, ip))
-                .await
-                .map_err(|elapsed| Error::Unavailable(Box::new(elapsed)))?,
+            source: match source {
+                Source::AdminApi | Source::AccessToken => "ByAuthenticatedUser",
+                Source::InitialAccessToken => "ByInitialAccessToken",
+                Source::RegistrationAccessToken => "ByRegistrationAccessToken",
+                Source::Anonymous => "ByAnonymous",
+            },
+            is_admin_api: matches!(source, Source::AdminApi),
+            server_url: server_url.map_or("", |(url, _)| url).trim_end_matches('/').to_owned(),
             ..Updater::default()
         };
-        if let Some(caller) = caller {
-            let groups = caller.user.groups.iter().filter_map(|id| caller.realm.groups.find(id));
-            updater.groups = groups.map(|group| group.name.clone()).collect();
-            let held = authz::held_roles(&caller.realm, &caller.user);
-            let names: Vec<&String> = policies.conditions().flat_map(Condition::roles).collect();
-            for name in names {
-                let named = self.role_named(realm, name).await?;
-                if held.iter().any(|role| Some(&role.id) == named.as_ref()) {
-                    updater.roles.push(name.clone());
-                }
+        if let Ok(ip) = request.ip.parse() {
+            let hosts: Vec<&String> = policies.conditions().flat_map(Condition::hosts).collect();
+            updater.hosts = tokio::time::timeout(DNS_TIMEOUT, hosts_at(hosts, ip))
+                .await
+                .map_err(|elapsed| Error::Unavailable(Box::new(elapsed)))?;
+        }
+        let Some(caller) = actor.auth_details() else { return Ok(updater) };
+        // An administrator is a user of this realm or of `master`.
+        let master = if caller.realm_id == realm.realm.id { None } else { self.realm(MASTER).await? };
+        let home = master.as_deref().unwrap_or(realm);
+        let user = self.user(home, &caller.user_id).await?;
+        let user = user.ok_or(Error::Denied("the caller no longer exists"))?;
+        let groups = user.groups.iter().filter_map(|id| home.groups.find(id));
+        updater.groups = groups.map(|group| group.name.clone()).collect();
+        let held = authz::held_roles(home, &user);
+        let names: Vec<&String> = policies.conditions().flat_map(Condition::roles).collect();
+        for name in names {
+            let named = self.role_named(realm, name).await?;
+            if held.iter().any(|role| Some(&role.id) == named.as_ref()) {
+                updater.roles.push(name.clone());
             }
         }
         Ok(updater)
     }
+}
+
+/// Runs the policies before a client is read or deleted.
+pub(crate) fn check_access(realm: &RealmView, event: Event<'_>, client: &Client) -> Result<(), Violation> {
+    realm.client_policies().run(&Context::new(realm, event, Some(client)), &mut Effects::default())
 }
 
 /// The host names and IP addresses among `hosts` that stand for `ip`.
@@ -103,11 +117,31 @@ async fn hosts_at(hosts: Vec<&String>, ip: IpAddr) -> Vec<String> {
 }
 
 impl Updater {
+    /// Runs the policies on an input that creates a client or updates `stored`, and lets them change it.
+    ///
+    /// # Errors
+    /// [`Error::ClientPolicy`].
+    pub(crate) fn check_input(
+        &self,
+        realm: &RealmView,
+        stored: Option<&Client>,
+        input: &mut ClientInput,
+    ) -> Result<Effects, Error> {
+        if realm.client_policies().is_empty() {
+            return Ok(Effects::default());
+        }
+        // Executors are configured with the names of a representation's fields.
+        let mut fields = input.to_object();
+        let effects = self.check_proposal(realm, stored, &mut fields)?;
+        *input = ClientInput::from_object(fields)?;
+        Ok(effects)
+    }
+
     /// Runs the policies on a representation that creates a client or updates `stored`, and lets them change it.
     ///
     /// # Errors
     /// The first [`Violation`].
-    pub fn check_proposal(
+    pub(crate) fn check_proposal(
         &self,
         realm: &RealmView,
         stored: Option<&Client>,
@@ -134,11 +168,11 @@ impl Updater {
     ///
     /// # Errors
     /// The first [`Violation`].
-    pub fn check_result(
+    pub(crate) fn check_result(
         &self,
         realm: &RealmView,
         stored: Option<&Client>,
-        representation: &Rest,
+        representation: &ClientInput,
     ) -> Result<(), Violation> {
         if realm.client_policies().is_empty() {
             return Ok(());
@@ -153,7 +187,7 @@ impl Updater {
     ///
     /// # Errors
     /// The first [`Violation`].
-    pub fn check_new_secret(&self, realm: &RealmView, client: &Client) -> Result<(), Violation> {
+    pub(crate) fn check_new_secret(&self, realm: &RealmView, client: &Client) -> Result<(), Violation> {
         let Ok(Value::Object(mut representation)) = serde_json::to_value(client) else {
             return Err(Violation::new("server_error", "The client cannot be serialized"));
         };

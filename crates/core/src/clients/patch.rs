@@ -1,18 +1,17 @@
 //! Applies a JSON Merge Patch to a client.
 
-use keyraft_model::{Client, ClientUuid, Rest, UnixMs};
+use keyraft_model::{Client, ClientUuid, Operation, Rest, UnixMs};
 use serde_json::json;
 
-use super::{changed_client, fresh};
+use super::{Change, ClientInput, ClientPatch, changed_client, client_audit, fresh};
 use crate::{
     ClientView, Core, Error, RealmView,
     actor::Actor,
-    client_policies::{Updater, Violation},
+    client_policies::{Source, Updater},
+    input::Input,
     merge_patch::{difference, fields, merge, removed, require_kept, without},
     overlay::invalid,
 };
-
-const NODES: &str = "registeredNodes";
 
 /// The fields that a client can lack. Any other field that a patch removes gets the value of a new client.
 const OPTIONAL: [&str; 9] = [
@@ -24,37 +23,38 @@ const OPTIONAL: [&str; 9] = [
     "baseUrl",
     "secret",
     "authorizationServicesEnabled",
-    NODES,
+    Client::REGISTERED_NODES,
 ];
 
 impl Core {
     /// Applies a JSON Merge Patch (RFC 7396) to a client as stored when the transaction runs.
     ///
-    /// With an `updater`, client policies run on the whole patched client; the inner error is their refusal.
+    /// Client policies run on the whole patched client.
     ///
     /// # Errors
     /// As [`Core::update_client`].
     pub async fn patch_client(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         view: &ClientView,
-        patch: &Rest,
-        actor: &Actor,
-        updater: Option<&Updater>,
-    ) -> Result<Result<(), Violation>, Error> {
+        patch: &ClientPatch,
+    ) -> Result<(), Error> {
+        self.require_manage_client(actor, realm, &view.client.id).await?;
+        let (patch, updater) = (&patch.0, self.client_updater(actor, realm, Source::AdminApi).await?);
         require_kept(patch, "clientId")?;
-        if let Err(violation) = as_update(realm, &view.client, patch, updater)? {
-            return Ok(Err(violation));
-        }
-        let change = |stored: &Client, now: UnixMs| {
+        as_update(realm, &view.client, patch, &updater)?;
+        let apply = |stored: &Client, now: UnixMs| {
             // The policies run again, because the client may have changed since they passed.
-            let (base, update) = as_update(realm, stored, patch, updater)?
-                .map_err(|violation| invalid("client", violation.description))?;
+            let (base, update) = as_update(realm, stored, patch, &updater).map_err(|error| match error {
+                Error::ClientPolicy(violation) => invalid("client", violation.description),
+                other => other,
+            })?;
             changed_client(realm, &base, &update, now)
         };
-        self.update_client_with(realm, view, patch.contains_key("protocolMappers"), &change, actor)
-            .await
-            .map(Ok)
+        let change = Change { apply: &apply, sets_mappers: patch.contains_key("protocolMappers") };
+        let audit = client_audit(actor, realm, Operation::Update, &view.client, "");
+        self.update_client_with(actor, realm, view, change, &audit.patch(ClientInput::CLASS, patch)).await
     }
 }
 
@@ -63,8 +63,8 @@ fn as_update(
     realm: &RealmView,
     stored: &Client,
     patch: &Rest,
-    updater: Option<&Updater>,
-) -> Result<Result<(Client, Rest), Violation>, Error> {
+    updater: &Updater,
+) -> Result<(Client, ClientInput), Error> {
     let gone: Vec<&str> = removed(patch).filter(|name| OPTIONAL.contains(name)).collect();
     let base = without(stored, &gone)?;
     let before = fields(&base)?;
@@ -73,14 +73,13 @@ fn as_update(
     let mut defaults = fields(&fresh("", ClientUuid::default()))?;
     defaults.insert("protocolMappers".to_owned(), json!([]));
     wanted.extend(removed(patch).filter_map(|name| defaults.shift_remove_entry(name)));
-    if let Some(Err(violation)) = updater.map(|actor| actor.check_proposal(realm, Some(&base), &mut wanted)) {
-        return Ok(Err(violation));
-    }
+    updater.check_proposal(realm, Some(&base), &mut wanted)?;
     let mut update = difference(&before, &wanted);
     // An update merges the other maps and replaces this one.
-    update.extend(wanted.shift_remove_entry(NODES));
+    update.extend(wanted.shift_remove_entry(Client::REGISTERED_NODES));
     // Otherwise an update of the redirect URIs would derive web origins from them.
     update.entry("webOrigins").or_insert_with(|| json!(base.web_origins));
-    let checked = updater.map_or(Ok(()), |actor| actor.check_result(realm, Some(&base), &update));
-    Ok(checked.map(|()| (base, update)))
+    let update = ClientInput::from_object(update)?;
+    updater.check_result(realm, Some(&base), &update)?;
+    Ok((base, update))
 }

@@ -8,13 +8,13 @@ use keyraft_crypto::{
     digest, encoding,
     keys::{KeyMaterial, RsaBits},
 };
-use keyraft_model::{Client, Rest, UnixMs};
-use serde_json::Value;
+use keyraft_model::{Client, UnixMs};
 
-use crate::{Error, overlay::text};
+use super::ClientInput;
+use crate::Error;
 
 /// How long the certificate of a client's key is good: three years.
-pub const KEY_LIFETIME: Duration = Duration::from_hours(3 * 365 * 24);
+pub(super) const KEY_LIFETIME: Duration = Duration::from_hours(3 * 365 * 24);
 
 /// What a client of SAML says where it says nothing else.
 const SAML: [(&str, &str); 9] = [
@@ -33,8 +33,8 @@ const SAML: [(&str, &str); 9] = [
 ///
 /// # Errors
 /// [`Error::Unavailable`] when no key can be made.
-pub(super) async fn by_protocol(client: &mut Client, given: &Rest, now: UnixMs) -> Result<(), Error> {
-    match text(given, "protocol") {
+pub(super) async fn by_protocol(client: &mut Client, given: &ClientInput, now: UnixMs) -> Result<(), Error> {
+    match given.protocol.as_deref() {
         Some("openid-connect") => openid_connect(client, given),
         Some("saml") => saml(client, given, now).await?,
         _ => {}
@@ -42,23 +42,18 @@ pub(super) async fn by_protocol(client: &mut Client, given: &Rest, now: UnixMs) 
     Ok(())
 }
 
-/// Whether a representation leaves a member open.
-fn is_open(given: &Rest, name: &str) -> bool {
-    given.get(name).is_none_or(Value::is_null)
-}
-
 /// A public client that may ask for tokens by password, at home where its root URL is.
-pub(super) fn openid_connect(client: &mut Client, given: &Rest) {
-    client.public_client |= is_open(given, "publicClient");
+pub(super) fn openid_connect(client: &mut Client, given: &ClientInput) {
+    client.public_client |= given.public_client.is_none();
     client.direct_access_grants_enabled |=
-        is_open(given, "directAccessGrantsEnabled") && is_open(given, "directGrantsOnly");
-    if let Some(root) = text(given, "rootUrl") {
+        given.direct_access_grants_enabled.is_none() && given.direct_grants_only.is_none();
+    if let Some(root) = given.root_url.as_deref() {
         if client.redirect_uris.is_empty() {
             let all = format!("{}/*", root.strip_suffix('/').unwrap_or(root));
             client.web_origins = vec![super::origin(&all).unwrap_or_else(|| all.clone())];
             client.redirect_uris = vec![all];
         }
-        if is_open(given, "adminUrl") {
+        if given.admin_url.is_none() {
             client.admin_url = Some(root.to_owned());
         }
     }
@@ -69,8 +64,8 @@ pub(super) fn openid_connect(client: &mut Client, given: &Rest) {
     }
 }
 
-async fn saml(client: &mut Client, given: &Rest, now: UnixMs) -> Result<(), Error> {
-    client.standard_flow_enabled |= is_open(given, "standardFlowEnabled");
+async fn saml(client: &mut Client, given: &ClientInput, now: UnixMs) -> Result<(), Error> {
+    client.standard_flow_enabled |= given.standard_flow_enabled.is_none();
     for (name, value) in SAML {
         client.attributes.entry(name.to_owned()).or_insert_with(|| value.to_owned());
     }
@@ -91,7 +86,7 @@ async fn saml(client: &mut Client, given: &Rest, now: UnixMs) -> Result<(), Erro
 ///
 /// # Errors
 /// [`Error::Unavailable`] when there is none.
-pub async fn new_key(
+pub(super) async fn new_key(
     client_id: &str,
     bits: RsaBits,
     lifetime: Duration,

@@ -55,7 +55,8 @@ impl Preview {
     pub fn check_client(&self, body: &Rest) -> Result<(), Error> {
         let mut body = body.clone();
         body.shift_remove("authenticationFlowBindingOverrides");
-        clients::check(&clients::preview(&self.view, None, &body)?)
+        let input = <clients::ClientInput as crate::input::Input>::from_object(body)?;
+        clients::check(&clients::preview(&self.view, None, &input)?)
     }
 
     /// Checks a complete identity provider, except for its flows.

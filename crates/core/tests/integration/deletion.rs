@@ -58,7 +58,7 @@ async fn large_role_group_and_organization_are_deleted_with_one_event() {
         let role = realm.roles.find_by_name(None, "role").expect("is there");
         let group = realm.groups.find(&"group".into()).expect("exists");
 
-        core.delete_role(&realm, role, &by).await.expect("deletes");
+        core.delete_role(&by, &realm, role).await.expect("deletes");
         core.delete_group(&audited, &realm, group).await.expect("deletes");
         core.delete_organization(&by, &realm, &"org".into()).await.expect("deletes");
 
@@ -97,7 +97,7 @@ async fn a_role_imported_with_its_old_id_is_not_held_by_cached_users() {
     let held = async || core.user(&*view().await, alice).await.expect("reads").expect("is there").roles.len();
     assert_eq!(held().await, 1);
 
-    core.delete_role(&*view().await, &role, &by).await.expect("deletes");
+    core.delete_role(&by, &*view().await, &role).await.expect("deletes");
     let file = json!({ "roles": { "realm": [{ "id": "role", "name": "role" }] } });
     let file = file.as_object().expect("an object");
     core.import_partially(&*view().await, file, IfExists::Fail, &by).await.expect("imports");

@@ -5,6 +5,7 @@ mod flows;
 mod groups;
 mod organizations;
 mod realms;
+mod roles;
 mod users;
 
 use std::sync::Arc;

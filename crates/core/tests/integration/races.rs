@@ -3,8 +3,10 @@
 use keyraft_core::{
     Core, Error,
     actor::Actor,
+    client_scopes::ClientScopeInput,
     groups::GroupInput,
-    mappers::{MapperOwner, mapper_of},
+    input::Input,
+    mappers::{MapperInput, MapperOwner},
 };
 use keyraft_model::{Rest, User, UserId};
 use serde_json::{Value, json};
@@ -19,6 +21,10 @@ fn object(value: &Value) -> Rest {
 
 fn user_input(value: &Value) -> keyraft_core::users::UserInput {
     serde_json::from_value(value.clone()).expect("a user")
+}
+
+fn scope_input(value: &Value) -> ClientScopeInput {
+    ClientScopeInput::from_object(object(value)).expect("parses")
 }
 
 async fn each_database(test: impl AsyncFn(&Core)) {
@@ -98,20 +104,20 @@ async fn a_person_keeps_what_he_did_not_type() {
 async fn of_two_equal_mappers_one_is_added() {
     each_database(async |core| {
         let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
-        let scope = object(&json!({"name": "office", "protocol": "openid-connect"}));
-        let scope = core.create_client_scope(&realm, &scope).await.expect("makes");
+        let scope = scope_input(&json!({"name": "office", "protocol": "openid-connect"}));
+        let scope = core.create_client_scope(&by, &realm, &scope).await.expect("makes");
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         for owner in [MapperOwner::Scope(scope.id), MapperOwner::Client("shop".into())] {
             let mapper = || {
                 let given =
                     json!({"name": "m", "protocol": "openid-connect", "protocolMapper": "oidc-amr-mapper"});
-                [mapper_of(&object(&given)).expect("reads")]
+                [MapperInput::from_object(object(&given)).expect("reads")]
             };
             let (one, other) = (mapper(), mapper());
 
             let done = tokio::join!(
-                core.add_mappers(&realm, &owner, &one, &by),
-                core.add_mappers(&realm, &owner, &other, &by),
+                core.add_mappers(&by, &realm, &owner, &one),
+                core.add_mappers(&by, &realm, &owner, &other),
             );
 
             let (added, refused) = if done.0.is_ok() { done } else { (done.1, done.0) };
@@ -128,14 +134,14 @@ async fn of_two_equal_mappers_one_is_added() {
 async fn a_description_undoes_no_new_name() {
     each_database(async |core| {
         let realm = core.realm("lab").await.expect("reads").expect("is there");
-        let scope = object(&json!({"name": "office", "protocol": "openid-connect"}));
-        let id = core.create_client_scope(&realm, &scope).await.expect("makes").id;
+        let scope = scope_input(&json!({"name": "office", "protocol": "openid-connect"}));
+        let id = core.create_client_scope(&Actor::system(), &realm, &scope).await.expect("makes").id;
         let seen = core.realm("lab").await.expect("reads").expect("is there");
 
-        let renamed = object(&json!({"name": "desk"}));
-        core.update_client_scope(&seen, &id, &renamed).await.expect("changes");
-        let described = object(&json!({"description": "where people sit"}));
-        core.update_client_scope(&seen, &id, &described).await.expect("changes");
+        let renamed = scope_input(&json!({"name": "desk"}));
+        core.update_client_scope(&Actor::system(), &seen, &id, &renamed).await.expect("changes");
+        let described = scope_input(&json!({"description": "where people sit"}));
+        core.update_client_scope(&Actor::system(), &seen, &id, &described).await.expect("changes");
 
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         let scope = realm.scopes.get(&id).expect("is there");

@@ -20,7 +20,7 @@ pub(super) const PROVIDER: Row = Row {
 
 /// The aliases of the flows that any profile of the realm selects.
 pub fn selected_flows(realm: &Realm) -> Vec<String> {
-    let profiles = stored::profiles(realm.rest.get("clientProfiles")).unwrap_or_default();
+    let profiles = stored::profiles(realm).unwrap_or_default();
     let executors = profiles.into_iter().flat_map(|profile| profile.executors.unwrap_or_default());
     let configs =
         executors.filter(|executor| executor.id == PROVIDER.id).filter_map(|executor| executor.configuration);

@@ -5,14 +5,17 @@
 
 use std::net::IpAddr;
 
-use http::StatusCode;
-use keyraft_core::{RealmView, initial_access::Introduced};
-use keyraft_model::{Client, Component, Rest};
-use keyraft_oidc::{Oidc, asked::Asked};
-use serde_json::{Value, json};
+use keyraft_model::{Attributes, Client, Component};
 
-use super::Caller;
-use crate::error::Error;
+use super::RegistrationError;
+use crate::{
+    Core, RealmView,
+    actor::{Actor, RegistrationCaller},
+    clients::ClientInput,
+    initial_access::Introduced,
+    input::AttributesInput,
+    mappers::MapperInput,
+};
 
 const POLICY: &str = "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy";
 
@@ -31,49 +34,50 @@ fn is_on(policy: &Component, name: &str, otherwise: bool) -> bool {
 }
 
 /// The origins whose scripts may register and change clients.
-pub(super) fn web_origins(realm: &RealmView, caller: &Caller) -> Vec<String> {
-    let introduced = match caller {
-        Caller::Initial { web_origins, .. } if !web_origins.is_empty() => return web_origins.clone(),
-        Caller::Nobody => Introduced::Anonymous,
-        Caller::Own { introduced, .. } => *introduced,
-        Caller::Initial { .. } | Caller::Person(..) => Introduced::Authenticated,
+pub fn web_origins(actor: &Actor, realm: &RealmView) -> Vec<String> {
+    let introduced = match actor.registration_caller(realm) {
+        Err(_) => return Vec::new(),
+        Ok(RegistrationCaller::Initial { web_origins, .. }) if !web_origins.is_empty() => {
+            return web_origins.to_vec();
+        }
+        Ok(RegistrationCaller::Anonymous) => Introduced::Anonymous,
+        Ok(RegistrationCaller::Own { introduced, .. }) => introduced,
+        Ok(RegistrationCaller::Initial { .. } | RegistrationCaller::Bearer) => Introduced::Authenticated,
     };
     let policies = of(realm, introduced).filter(|policy| policy.provider_id == "registration-web-origins");
     policies.flat_map(|policy| list(policy, "web-origins")).cloned().collect()
 }
 
-/// Judges a client that is to be made, or changed from `current`. What a policy sets by itself stands in `client`
-/// afterwards.
+/// Runs the policies on a client that is created, or changed from `current`. A policy may change `client`.
 ///
 /// # Errors
-/// 403 with the policy's name.
+/// [`RegistrationError::Forbidden`] with the policy's name.
 pub(super) async fn check(
-    oidc: &Oidc,
-    asked: &Asked,
+    core: &Core,
+    actor: &Actor,
+    realm: &RealmView,
     introduced: Introduced,
-    client: &mut Rest,
+    client: &mut ClientInput,
     current: Option<&Client>,
-) -> Result<(), Error> {
-    let realm = &asked.realm;
-    let flows = client.get("authenticationFlowBindingOverrides").and_then(Value::as_object);
-    let kept = current.map(|current| json!(current.authentication_flow_binding_overrides));
-    if let Some(flows) = flows.filter(|flows| !flows.is_empty())
-        && kept.as_ref().and_then(Value::as_object) != Some(flows)
+) -> Result<(), RegistrationError> {
+    if let Some(flows) =
+        client.authentication_flow_binding_overrides.as_ref().filter(|flows| !flows.0.is_empty())
+        && current.is_none_or(|current| !is_same(flows, &current.authentication_flow_binding_overrides))
     {
         // How people prove who they are is not for an application to choose.
         let sentence = "Not permitted to choose authentication flows".to_owned();
-        return Err(Error::Described(StatusCode::FORBIDDEN, "insufficient_scope", sentence));
+        return Err(RegistrationError::Forbidden(sentence));
     }
     let mut policies: Vec<&Component> = of(realm, introduced).collect();
     // Whoever comes from a wrong place learns nothing of the others.
     policies.sort_by_key(|policy| policy.provider_id != "trusted-hosts");
     for policy in policies {
         let verdict = match policy.provider_id.as_str() {
-            "trusted-hosts" => trusted_hosts(policy, asked.origin.client_ip, client).await,
+            "trusted-hosts" => trusted_hosts(policy, &actor.request().ip, client).await,
             "max-clients" if current.is_none() => {
                 let most: i64 =
                     list(policy, "max-clients").first().and_then(|text| text.parse().ok()).unwrap_or(200);
-                let found = oidc.core.list_clients(realm, None, 0, Some(most)).await?;
+                let found = core.list_clients(realm, None, 0, Some(most)).await?;
                 let is_full = i64::try_from(found.len()).unwrap_or(i64::MAX) >= most;
                 if is_full {
                     Err(format!("It's allowed to have max {most} clients per realm"))
@@ -94,7 +98,7 @@ pub(super) async fn check(
             let sentence = format!(
                 "Policy '{name}' rejected request to client-registration service. Details: {details}"
             );
-            return Err(Error::Described(StatusCode::FORBIDDEN, "insufficient_scope", sentence));
+            return Err(RegistrationError::Forbidden(sentence));
         }
     }
     Ok(())
@@ -102,18 +106,20 @@ pub(super) async fn check(
 
 type Verdict = Result<(), String>;
 
-fn flag(client: &Rest, name: &str) -> Option<bool> {
-    client.get(name).and_then(Value::as_bool)
+/// Whether an input has exactly the stored entries.
+fn is_same(input: &AttributesInput, stored: &Attributes) -> bool {
+    input.0.len() == stored.len()
+        && stored.iter().all(|(name, value)| input.0.get(name).and_then(Option::as_ref) == Some(value))
 }
 
 /// A stranger's clients ask people for their consent.
-fn consent(client: &mut Rest, current: Option<&Client>) -> Verdict {
-    match (flag(client, "consentRequired"), current) {
+fn consent(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
+    match (client.consent_required, current) {
         (Some(false), Some(current)) if current.consent_required => {
             Err("Not permitted to update consentRequired to false".to_owned())
         }
         (_, None) => {
-            client.insert("consentRequired".to_owned(), json!(true));
+            client.consent_required = Some(true);
             Ok(())
         }
         _ => Ok(()),
@@ -121,14 +127,14 @@ fn consent(client: &mut Rest, current: Option<&Client>) -> Verdict {
 }
 
 /// A stranger's clients carry no roles but those of their scopes.
-fn full_scope(client: &mut Rest, current: Option<&Client>) -> Verdict {
-    match (flag(client, "fullScopeAllowed"), current) {
+fn full_scope(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
+    match (client.full_scope_allowed, current) {
         (Some(true), Some(current)) if !current.full_scope_allowed => {
             Err("Not permitted to enable fullScopeAllowed".to_owned())
         }
         (Some(true), None) => Err("Not permitted to enable fullScopeAllowed".to_owned()),
         (_, None) => {
-            client.insert("fullScopeAllowed".to_owned(), json!(false));
+            client.full_scope_allowed = Some(false);
             Ok(())
         }
         _ => Ok(()),
@@ -136,11 +142,11 @@ fn full_scope(client: &mut Rest, current: Option<&Client>) -> Verdict {
 }
 
 /// New clients wait for an administrator.
-fn disabled(client: &mut Rest, current: Option<&Client>) -> Verdict {
-    match (flag(client, "enabled"), current) {
+fn disabled(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
+    match (client.enabled, current) {
         (Some(true), Some(current)) if !current.enabled => Err("Not permitted to enable client".to_owned()),
         (_, None) => {
-            client.insert("enabled".to_owned(), json!(false));
+            client.enabled = Some(false);
             Ok(())
         }
         _ => Ok(()),
@@ -149,8 +155,7 @@ fn disabled(client: &mut Rest, current: Option<&Client>) -> Verdict {
 
 /// Only scopes that are listed, and those that every new client gets where that is allowed. One that the client has
 /// already may stay.
-fn scopes(realm: &RealmView, policy: &Component, client: &Rest, current: Option<&Client>) -> Verdict {
-    let named = |member: &str| client.get(member).and_then(Value::as_array).into_iter().flatten();
+fn scopes(realm: &RealmView, policy: &Component, client: &ClientInput, current: Option<&Client>) -> Verdict {
     let allowed = list(policy, "allowed-client-scopes");
     let by_default = is_on(policy, "allow-default-scopes", true);
     let is_allowed = |name: &str| {
@@ -162,54 +167,62 @@ fn scopes(realm: &RealmView, policy: &Component, client: &Rest, current: Option<
                 has(&current.default_client_scopes) || has(&current.optional_client_scopes)
             })
     };
-    let mut wanted =
-        named("defaultClientScopes").chain(named("optionalClientScopes")).filter_map(Value::as_str);
+    let lists = [&client.default_client_scopes, &client.optional_client_scopes];
+    let mut wanted = lists.into_iter().flatten().flat_map(|names| &names.0).map(String::as_str);
     if wanted.all(is_allowed) { Ok(()) } else { Err("Not permitted to use specified clientScope".to_owned()) }
 }
 
 /// Only kinds of mappers that are listed; what the client has already may stay as it is.
-fn mappers(policy: &Component, client: &Rest, current: Option<&Client>) -> Verdict {
+fn mappers(policy: &Component, client: &ClientInput, current: Option<&Client>) -> Verdict {
     let allowed = list(policy, "allowed-protocol-mapper-types");
-    let mappers = client.get("protocolMappers").and_then(Value::as_array).into_iter().flatten();
+    let mappers = client.protocol_mappers.as_deref().unwrap_or_default().iter();
     mappers
-        .filter(|mapper| !allowed.iter().any(|kind| mapper["protocolMapper"] == *kind))
+        .filter(|mapper| mapper.protocol_mapper.as_ref().is_none_or(|kind| !allowed.contains(kind)))
         .try_for_each(|mapper| unchanged(mapper, current))
 }
 
 /// An administrator who added a mapper allowed what that one says, not whatever its kind can say.
-fn unchanged(mapper: &Value, current: Option<&Client>) -> Verdict {
+fn unchanged(mapper: &MapperInput, current: Option<&Client>) -> Verdict {
     let forbidden = || "ProtocolMapper type not allowed".to_owned();
     let current = current.ok_or_else(forbidden)?;
-    let name = mapper["name"].as_str().unwrap_or("null");
-    let id = mapper["id"].as_str().ok_or_else(|| format!("Missing id for mapper named '{name}'"))?;
+    let name = mapper.name.as_deref().unwrap_or("null");
+    let id = mapper.id.as_deref().ok_or_else(|| format!("Missing id for mapper named '{name}'"))?;
     let kept = current.protocol_mappers.iter().find(|kept| kept.id == id);
     let kept = kept.ok_or_else(|| format!("No existing mapper model found for id '{id}'"))?;
     let says_the_same =
-        mapper.get("config").map_or(kept.config.is_empty(), |config| *config == json!(kept.config));
-    if says_the_same && mapper["protocolMapper"] == kept.protocol_mapper { Ok(()) } else { Err(forbidden()) }
+        mapper.config.as_ref().map_or(kept.config.is_empty(), |config| is_same(config, &kept.config));
+    if says_the_same && mapper.protocol_mapper.as_ref() == Some(&kept.protocol_mapper) {
+        Ok(())
+    } else {
+        Err(forbidden())
+    }
 }
 
 /// The request comes from a trusted host, and the client's addresses lead to trusted ones.
-async fn trusted_hosts(policy: &Component, from: IpAddr, client: &Rest) -> Verdict {
+async fn trusted_hosts(policy: &Component, from: &str, client: &ClientInput) -> Verdict {
     let hosts = list(policy, "trusted-hosts");
-    if is_on(policy, "host-sending-registration-request-must-match", true) && !comes_from(hosts, from).await {
-        return Err("Host not trusted.".to_owned());
+    if is_on(policy, "host-sending-registration-request-must-match", true) {
+        let is_trusted = match from.parse() {
+            Ok(from) => comes_from(hosts, from).await,
+            Err(_) => false,
+        };
+        if !is_trusted {
+            return Err("Host not trusted.".to_owned());
+        }
     }
     if !is_on(policy, "client-uris-must-match", true) {
         return Ok(());
     }
-    let texts = |name: &str| match client.get(name) {
-        Some(Value::String(one)) => vec![one.clone()],
-        Some(Value::Array(many)) => many.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
-        _ => Vec::new(),
-    };
-    let mut addresses = ["rootUrl", "baseUrl", "adminUrl", "redirectUris"].map(texts).concat();
+    let urls = [&client.root_url, &client.base_url, &client.admin_url].into_iter().flatten();
+    let mut addresses: Vec<&String> =
+        urls.chain(client.redirect_uris.as_deref().unwrap_or_default()).collect();
     // `+` stands for the origins of the redirect URIs, which are judged themselves.
-    addresses.extend(texts("webOrigins").into_iter().filter(|origin| origin != "+"));
+    addresses
+        .extend(client.web_origins.as_deref().unwrap_or_default().iter().filter(|origin| *origin != "+"));
     let stray = addresses.iter().find(|address| {
         let host = url::Url::parse(address).ok().and_then(|url| url.host_str().map(str::to_owned));
         match host {
-            Some(host) => !hosts.iter().any(|trusted| has_all_permissions_of(trusted, &host)),
+            Some(host) => !hosts.iter().any(|trusted| covers(trusted, &host)),
             // Relative ones stand below the root URL, which is among them.
             None => !address.starts_with('/'),
         }
@@ -221,7 +234,7 @@ async fn trusted_hosts(policy: &Component, from: IpAddr, client: &Rest) -> Verdi
 }
 
 /// Whether a host is the trusted one, or below a trusted domain (`*.example.com`).
-fn has_all_permissions_of(trusted: &str, host: &str) -> bool {
+fn covers(trusted: &str, host: &str) -> bool {
     match trusted.strip_prefix("*.") {
         Some(domain) => {
             host.len() > domain.len()
@@ -257,14 +270,8 @@ mod tests {
 
     #[test]
     fn a_trusted_domain_covers_what_is_below_it() {
-        assert!(
-            has_all_permissions_of("app.example", "APP.example")
-                && has_all_permissions_of("*.example", "a.b.example")
-        );
-        assert!(
-            !has_all_permissions_of("*.example", "example")
-                && !has_all_permissions_of("*.example", "badexample")
-        );
+        assert!(covers("app.example", "APP.example") && covers("*.example", "a.b.example"));
+        assert!(!covers("*.example", "example") && !covers("*.example", "badexample"));
     }
 
     #[tokio::test]
@@ -278,14 +285,13 @@ mod tests {
 
     #[test]
     fn a_strangers_client_asks_for_consent_and_has_no_full_scope() {
-        let mut client = Rest::new();
+        let mut client = ClientInput::default();
 
         consent(&mut client, None).unwrap();
         full_scope(&mut client, None).unwrap();
 
-        assert_eq!((&client["consentRequired"], &client["fullScopeAllowed"]), (&json!(true), &json!(false)));
-        assert!(
-            full_scope(&mut json!({"fullScopeAllowed": true}).as_object().cloned().unwrap(), None).is_err()
-        );
+        assert_eq!((client.consent_required, client.full_scope_allowed), (Some(true), Some(false)));
+        client.full_scope_allowed = Some(true);
+        assert!(full_scope(&mut client, None).is_err());
     }
 }
