@@ -1,40 +1,43 @@
 //! `client-description-converter`: what a client would be that is described in other words.
 
 use http::StatusCode;
-use keyraft_model::Rest;
+use keyraft_model::{Rest, client_attribute};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json as body, reply::Reply};
 
 /// Grants that a description may name, and the attributes that switch them on.
 pub(crate) const GRANTS: [(&str, &str); 5] = [
-    ("urn:ietf:params:oauth:grant-type:token-exchange", "standard.token.exchange.enabled"),
-    ("urn:ietf:params:oauth:grant-type:jwt-bearer", "oauth2.jwt.authorization.grant.enabled"),
-    ("urn:ietf:params:oauth:grant-type:device_code", "oauth2.device.authorization.grant.enabled"),
-    ("urn:openid:params:grant-type:ciba", "oidc.ciba.grant.enabled"),
-    ("refresh_token", "use.refresh.tokens"),
+    ("urn:ietf:params:oauth:grant-type:token-exchange", client_attribute::STANDARD_TOKEN_EXCHANGE_ENABLED),
+    ("urn:ietf:params:oauth:grant-type:jwt-bearer", client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED),
+    (
+        "urn:ietf:params:oauth:grant-type:device_code",
+        client_attribute::OAUTH2_DEVICE_AUTHORIZATION_GRANT_ENABLED,
+    ),
+    ("urn:openid:params:grant-type:ciba", client_attribute::OIDC_CIBA_GRANT_ENABLED),
+    ("refresh_token", client_attribute::USE_REFRESH_TOKENS),
 ];
 
 /// Members that say how something is signed and encrypted, in Keycloak's order, and their attributes.
 pub(crate) const ALGORITHMS: [(&str, &str); 7] = [
-    ("id_token_signed_response_alg", "id.token.signed.response.alg"),
-    ("id_token_encrypted_response_alg", "id.token.encrypted.response.alg"),
-    ("id_token_encrypted_response_enc", "id.token.encrypted.response.enc"),
-    ("userinfo_signed_response_alg", "user.info.response.signature.alg"),
-    ("userinfo_encrypted_response_alg", "user.info.encrypted.response.alg"),
-    ("userinfo_encrypted_response_enc", "user.info.encrypted.response.enc"),
-    ("request_object_signing_alg", "request.object.signature.alg"),
+    ("id_token_signed_response_alg", client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG),
+    ("id_token_encrypted_response_alg", client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG),
+    ("id_token_encrypted_response_enc", client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ENC),
+    ("userinfo_signed_response_alg", client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG),
+    ("userinfo_encrypted_response_alg", client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG),
+    ("userinfo_encrypted_response_enc", client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ENC),
+    ("request_object_signing_alg", client_attribute::REQUEST_OBJECT_SIGNATURE_ALG),
 ];
 
 /// Other members of a description that become attributes as they are.
 pub(crate) const ATTRIBUTES: [(&str, &str); 7] = [
-    ("logo_uri", "logoUri"),
-    ("policy_uri", "policyUri"),
-    ("tos_uri", "tosUri"),
-    ("token_endpoint_auth_signing_alg", "token.endpoint.auth.signing.alg"),
-    ("backchannel_logout_uri", "backchannel.logout.url"),
-    ("frontchannel_logout_uri", "frontchannel.logout.url"),
-    ("tls_client_auth_subject_dn", "x509.subjectdn"),
+    ("logo_uri", client_attribute::LOGO_URI),
+    ("policy_uri", client_attribute::POLICY_URI),
+    ("tos_uri", client_attribute::TOS_URI),
+    ("token_endpoint_auth_signing_alg", client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG),
+    ("backchannel_logout_uri", client_attribute::BACKCHANNEL_LOGOUT_URL),
+    ("frontchannel_logout_uri", client_attribute::FRONTCHANNEL_LOGOUT_URL),
+    ("tls_client_auth_subject_dn", client_attribute::X509_SUBJECTDN),
 ];
 
 /// `POST client-description-converter`.
@@ -116,9 +119,17 @@ fn attributes(given: &Rest, names_grants: bool) -> Value {
     let mut attributes = Rest::new();
     let mut put = |name: &str, value: String| drop(attributes.insert(name.to_owned(), value.into()));
     for (name, absent, attribute) in [
-        ("backchannel_logout_session_required", true, "backchannel.logout.session.required"),
-        ("frontchannel_logout_session_required", false, "frontchannel.logout.session.required"),
-        ("backchannel_logout_revoke_offline_tokens", false, "backchannel.logout.revoke.offline.tokens"),
+        ("backchannel_logout_session_required", true, client_attribute::BACKCHANNEL_LOGOUT_SESSION_REQUIRED),
+        (
+            "frontchannel_logout_session_required",
+            false,
+            client_attribute::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED,
+        ),
+        (
+            "backchannel_logout_revoke_offline_tokens",
+            false,
+            client_attribute::BACKCHANNEL_LOGOUT_REVOKE_OFFLINE_TOKENS,
+        ),
     ] {
         put(attribute, is_on(name, absent).to_string());
     }
@@ -130,22 +141,23 @@ fn attributes(given: &Rest, names_grants: bool) -> Value {
         }
     }
     if let Some(address) = text("jwks_uri") {
-        put("use.jwks.url", "true".to_owned());
-        put("jwks.url", address.to_owned());
-        put("use.jwks.string", "false".to_owned());
+        put(client_attribute::USE_JWKS_URL, "true".to_owned());
+        put(client_attribute::JWKS_URL, address.to_owned());
+        put(client_attribute::USE_JWKS_STRING, "false".to_owned());
     } else if let Some(jwks) = given.get("jwks").filter(|jwks| jwks.is_object()) {
-        put("use.jwks.string", "true".to_owned());
-        put("jwks.string", jwks.to_string());
-        put("use.jwks.url", "false".to_owned());
+        put(client_attribute::USE_JWKS_STRING, "true".to_owned());
+        put(client_attribute::JWKS_STRING, jwks.to_string());
+        put(client_attribute::USE_JWKS_URL, "false".to_owned());
     }
     for (member, attribute) in ALGORITHMS.into_iter().chain(ATTRIBUTES) {
         if let Some(value) = text(member) {
             put(attribute, value.to_owned());
         }
     }
-    for (member, attribute) in
-        [("post_logout_redirect_uris", "post.logout.redirect.uris"), ("request_uris", "request.uris")]
-    {
+    for (member, attribute) in [
+        ("post_logout_redirect_uris", client_attribute::POST_LOGOUT_REDIRECT_URIS),
+        ("request_uris", client_attribute::REQUEST_URIS),
+    ] {
         let uris =
             given.get(member).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
         let joined = uris.collect::<Vec<_>>().join("##");

@@ -3,17 +3,10 @@
 //! The first administrator is temporary, as in Keycloak: marked `is_temporary_admin`, to be replaced by real ones.
 
 use keyraft_crypto::{Secret, password::Hasher, random};
-use keyraft_model::{Client, RoleId, ScopeId, UnixMs, User, text::lower, user_attribute};
-use keyraft_store::{
-    Db, Error as StoreError, RealmParts, RolesOf, clients, credentials, realm_parts, role_lists, users,
-};
+use keyraft_model::{Client, RoleId, ScopeId, UnixMs, User, client_attribute, text::lower, user_attribute};
+use keyraft_store::{Db, Error as StoreError, RealmParts, RolesOf, clients, credentials, realm_parts, role_lists, users};
 
-use crate::{
-    Error,
-    contents::{self, MASTER},
-    image::{ClientImage, RealmImage, UserImage},
-    import::{self, Progress},
-};
+use crate::{Error, contents::{self, MASTER}, image::{ClientImage, RealmImage, UserImage}, import::{self, Progress}};
 
 /// Who may govern a server on which nobody may yet. Nothing is made of what has no secret.
 #[derive(Clone, Debug, Default)]
@@ -212,7 +205,7 @@ fn client(master: &RealmParts, client_id: &str, secret: &Secret) -> Client {
         optional_client_scopes: of(&master.optional_scopes),
         ..Client::default()
     };
-    for (name, value) in [(user_attribute::TEMPORARY_ADMIN, "true"), ("realm_client", "false")] {
+    for (name, value) in [(user_attribute::TEMPORARY_ADMIN, "true"), (client_attribute::REALM_CLIENT, "false")] {
         client.attributes.insert(name.into(), value.into());
     }
     client

@@ -14,7 +14,9 @@ mod session_limits;
 mod set_up;
 
 use keyraft_crypto::random;
-use keyraft_model::{Client, ClientUuid, Operation, ResourceType, Rest, RoleId, ScopeId, UnixMs};
+use keyraft_model::{
+    Client, ClientUuid, Operation, ResourceType, Rest, RoleId, ScopeId, UnixMs, client_attribute,
+};
 use keyraft_store::{RolesOf, Tx, clients, dependents::Owner, role_lists, users};
 use serde_json::json;
 
@@ -44,13 +46,6 @@ const SECRET_LENGTH: usize = 86;
 
 /// The client scope that clients with a service account get.
 const SERVICE_ACCOUNT_SCOPE: &str = "service_account";
-
-/// When the secret was made, in Unix seconds.
-const SECRET_TIME: &str = "client.secret.creation.time";
-/// When it ends, in Unix seconds. As in Keycloak without a policy of rotation, any change of the client takes it away.
-pub const SECRET_END: &str = "client.secret.expiration.time";
-/// Whether authority over a realm is made of the client's roles.
-const OF_REALM: &str = "realm_client";
 
 /// Clients that a realm cannot be without.
 const BUILT_IN: [&str; 6] =
@@ -399,8 +394,10 @@ impl Core {
         let audit = client_audit(actor, realm, Operation::Action, &view.client, "/client-secret");
         self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
             client.secret = Some(secret.clone());
-            client.attributes.insert(SECRET_TIME.to_owned(), now.secs().to_string());
-            client.attributes.retain(|name, _| name != SECRET_END);
+            client
+                .attributes
+                .insert(client_attribute::SECRET_CREATION_TIME.to_owned(), now.secs().to_string());
+            client.attributes.retain(|name, _| name != client_attribute::SECRET_EXPIRATION_TIME);
             forget_rotated_secret(client);
             Ok(())
         })
@@ -484,14 +481,14 @@ fn new_client(realm: &RealmView, given: &ClientInput, now: UnixMs) -> Result<Cli
     if let Some(only) = given.direct_grants_only {
         (client.standard_flow_enabled, client.direct_access_grants_enabled) = (!only, only);
     }
-    client.attributes.insert(OF_REALM.to_owned(), "false".to_owned());
+    client.attributes.insert(client_attribute::REALM_CLIENT.to_owned(), "false".to_owned());
     client.authorization_services_enabled.take_if(|enabled| !*enabled);
     if let Some(attributes) = &given.attributes {
         attributes.merge_dropping_empty(&mut client.attributes);
     }
     if !client.public_client && client.secret.is_none() {
         client.secret = Some(random::alphanumeric(SECRET_LENGTH));
-        client.attributes.insert(SECRET_TIME.to_owned(), now.secs().to_string());
+        client.attributes.insert(client_attribute::SECRET_CREATION_TIME.to_owned(), now.secs().to_string());
     }
     follow_redirects(&mut client, given);
     set_doors(realm, &mut client, given)?;
@@ -591,8 +588,8 @@ fn changed_client(
         follow_redirects(&mut client, given);
     }
     // What it is, it stays.
-    let is_of_realm = current.attributes.get(OF_REALM).map_or("false", String::as_str);
-    client.attributes.insert(OF_REALM.to_owned(), is_of_realm.to_owned());
+    let is_of_realm = current.attributes.get(client_attribute::REALM_CLIENT).map_or("false", String::as_str);
+    client.attributes.insert(client_attribute::REALM_CLIENT.to_owned(), is_of_realm.to_owned());
     client.authorization_services_enabled.take_if(|enabled| !*enabled);
     set_doors(realm, &mut client, given)?;
     if let Some(mappers) = &given.protocol_mappers {
@@ -600,9 +597,9 @@ fn changed_client(
     }
     if !client.public_client && client.secret.is_none() {
         client.secret = Some(random::alphanumeric(SECRET_LENGTH));
-        client.attributes.insert(SECRET_TIME.to_owned(), now.secs().to_string());
+        client.attributes.insert(client_attribute::SECRET_CREATION_TIME.to_owned(), now.secs().to_string());
     }
-    client.attributes.retain(|name, _| name != SECRET_END);
+    client.attributes.retain(|name, _| name != client_attribute::SECRET_EXPIRATION_TIME);
     if client.service_accounts_enabled && !current.service_accounts_enabled {
         add_service_scope(realm, &mut client);
     }
@@ -672,8 +669,11 @@ async fn keep_service_account(
 }
 
 /// A client's secret before the present one, and when it was made and ends.
-const ROTATED_SECRET: [&str; 3] =
-    ["client.secret.rotated", "client.secret.rotated.creation.time", "client.secret.rotated.expiration.time"];
+const ROTATED_SECRET: [&str; 3] = [
+    client_attribute::SECRET_ROTATED,
+    client_attribute::SECRET_ROTATED_CREATION_TIME,
+    client_attribute::SECRET_ROTATED_EXPIRATION_TIME,
+];
 
 /// Takes the earlier secret away, if there is one whose time is known.
 fn forget_rotated_secret(client: &mut Client) {

@@ -1,6 +1,6 @@
 //! What a person is asked before an application gets it.
 
-use keyraft_model::{Client, ClientScope, Consent};
+use keyraft_model::{Client, ClientScope, Consent, client_attribute, scope_attribute};
 
 use crate::{RealmView, UserRecord, authz};
 
@@ -26,11 +26,11 @@ pub fn asked_for<'a>(
         .filter(|scope| scope.is_on_consent_screen() && authz::may_have_scope(realm, user, scope))
         .map(|scope| Asked {
             id: scope.id.as_str(),
-            text: scope.attribute("consent.screen.text").unwrap_or(&scope.name),
+            text: scope.attribute(scope_attribute::CONSENT_SCREEN_TEXT).unwrap_or(&scope.name),
         });
-    let itself = client.is_attribute("display.on.consent.screen").then(|| Asked {
+    let itself = client.is_attribute(client_attribute::DISPLAY_ON_CONSENT_SCREEN).then(|| Asked {
         id: client.id.as_str(),
-        text: client.attribute("consent.screen.text").unwrap_or(&client.client_id),
+        text: client.attribute(client_attribute::CONSENT_SCREEN_TEXT).unwrap_or(&client.client_id),
     });
     shown.chain(itself).collect()
 }

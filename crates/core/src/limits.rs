@@ -3,7 +3,7 @@
 //! All of it is arithmetic on settings; nothing here reads a clock or a session map.
 
 use keyraft_cluster::session::{ClientSession, Kind, Limits, UserSession};
-use keyraft_model::{Client, DurationMs, Realm, UnixMs};
+use keyraft_model::{Client, DurationMs, Realm, UnixMs, client_attribute};
 
 /// The limits of a user session by the realm's present settings.
 pub fn of_session(realm: &Realm, kind: Kind, remembered: bool) -> Limits {
@@ -29,20 +29,23 @@ pub fn of_client_session(realm: &Realm, client: &Client, kind: Kind) -> Limits {
     };
     match kind {
         Kind::Online => Limits {
-            max: pick("client.session.max.lifespan", realm.client_session_max_lifespan),
-            idle: pick("client.session.idle.timeout", realm.client_session_idle_timeout),
+            max: pick(client_attribute::SESSION_MAX_LIFESPAN, realm.client_session_max_lifespan),
+            idle: pick(client_attribute::SESSION_IDLE_TIMEOUT, realm.client_session_idle_timeout),
         },
         Kind::Offline => Limits {
             // The realm's switch is for the realm's setting: a client's own holds without it.
             max: pick(
-                "client.offline.session.max.lifespan",
+                client_attribute::OFFLINE_SESSION_MAX_LIFESPAN,
                 if realm.offline_session_max_lifespan_enabled {
                     realm.client_offline_session_max_lifespan
                 } else {
                     0
                 },
             ),
-            idle: pick("client.offline.session.idle.timeout", realm.client_offline_session_idle_timeout),
+            idle: pick(
+                client_attribute::OFFLINE_SESSION_IDLE_TIMEOUT,
+                realm.client_offline_session_idle_timeout,
+            ),
         },
     }
 }
@@ -86,7 +89,9 @@ pub fn access_token_end(
     session: Option<(&UserSession, &ClientSession)>,
     now: UnixMs,
 ) -> UnixMs {
-    let lifespan = client.attribute_number("access.token.lifespan").unwrap_or(realm.access_token_lifespan);
+    let lifespan = client
+        .attribute_number(client_attribute::ACCESS_TOKEN_LIFESPAN)
+        .unwrap_or(realm.access_token_lifespan);
     capped(lifespan, realm, client, session, now)
 }
 

@@ -13,7 +13,7 @@ use keyraft_cluster::{
     command::{EndUser, NewNotice, NoticeTo},
     session::{Kind, UserSession},
 };
-use keyraft_model::{Client, ClientUuid, RealmId, UserId};
+use keyraft_model::{Client, ClientUuid, RealmId, UserId, client_attribute};
 
 pub use self::ending::{end, end_several};
 use crate::{Core, Error, RealmView, actor::Actor, sessions::Sessions};
@@ -25,7 +25,7 @@ const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
 
 /// The `backchannel.logout.url` of an enabled client.
 pub fn backchannel_url(client: &Client) -> Option<&str> {
-    client.attribute("backchannel.logout.url").filter(|_| client.enabled)
+    client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL).filter(|_| client.enabled)
 }
 
 fn notice(issuer: &str, session: &UserSession, clients: Vec<ClientUuid>) -> NewNotice {

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use keyraft_model::Client;
+use keyraft_model::{Client, client_attribute};
 
 /// What a setting protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,10 +32,10 @@ impl fmt::Display for Protected {
 }
 
 const SETTINGS: [(Protected, &str); 4] = [
-    (Protected::AccessToken, "tls.client.certificate.bound.access.tokens"),
-    (Protected::IdToken, "id.token.encrypted.response.alg"),
-    (Protected::Userinfo, "user.info.encrypted.response.alg"),
-    (Protected::AuthorizationResponse, "authorization.encrypted.response.alg"),
+    (Protected::AccessToken, client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS),
+    (Protected::IdToken, client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG),
+    (Protected::Userinfo, client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG),
+    (Protected::AuthorizationResponse, client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG),
 ];
 
 /// The client's settings that ask for a protection which is not built, by name.

@@ -6,14 +6,10 @@ mod steps;
 
 use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{UserRecord, consent_screen::Asked, user_profile::Fault};
-use keyraft_model::{MultiAttributes, user_attribute};
+use keyraft_model::{MultiAttributes, client_attribute, user_attribute};
 use keyraft_web::{Frame, Messages, Page, layout, messages::RealmLocales};
 
-use crate::{
-    journey::Journey,
-    pages::{ConsentPage, ConsentScope},
-    protocol::Browser,
-};
+use crate::{journey::Journey, pages::{ConsentPage, ConsentScope}, protocol::Browser};
 
 pub(crate) use self::{
     errors::{
@@ -135,8 +131,8 @@ pub(crate) fn consent(journey: &Journey, user: &UserRecord, scopes: Vec<Asked<'_
         username: &user.user.username,
         client_host: host.as_deref(),
         scopes: &scopes,
-        policy: web_link("policyUri"),
-        terms: web_link("tosUri"),
+        policy: web_link(client_attribute::POLICY_URI),
+        terms: web_link(client_attribute::TOS_URI),
     };
     journey.with_cookies(Page::new(&page, &t).into_response())
 }

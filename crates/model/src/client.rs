@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Attributes, ClientUuid, Rest, ScopeId, Secrets};
+use crate::{Attributes, ClientUuid, Rest, ScopeId, Secrets, client_attribute};
 
 /// An application, as Keycloak's `ClientRepresentation`.
 ///
@@ -89,7 +89,7 @@ impl Client {
 
     /// Whether the attribute of that name is a secret: an old secret, or a private key.
     pub fn is_secret_attribute(name: &str) -> bool {
-        name == "client.secret.rotated" || name.ends_with(".private.key")
+        name == client_attribute::SECRET_ROTATED || name.ends_with(".private.key")
     }
 
     /// Whether it speaks OpenID Connect; a client without a `protocol` does.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Attributes, ProtocolMapper, Rest, RoleId, ScopeId};
+use crate::{Attributes, ProtocolMapper, Rest, RoleId, ScopeId, scope_attribute};
 
 /// A client scope, as Keycloak's `ClientScopeRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -34,11 +34,11 @@ impl ClientScope {
 
     /// Whether its name stands in the `scope` of tokens (`include.in.token.scope`; default yes).
     pub fn is_in_token_scope(&self) -> bool {
-        self.attribute("include.in.token.scope").is_none_or(|text| text == "true")
+        self.attribute(scope_attribute::INCLUDE_IN_TOKEN_SCOPE).is_none_or(|text| text == "true")
     }
 
     /// Whether the person is asked about it (`display.on.consent.screen`; default yes).
     pub fn is_on_consent_screen(&self) -> bool {
-        self.attribute("display.on.consent.screen").is_none_or(|text| text == "true")
+        self.attribute(scope_attribute::DISPLAY_ON_CONSENT_SCREEN).is_none_or(|text| text == "true")
     }
 }

@@ -8,6 +8,7 @@
 pub mod action_id;
 pub mod admin_event;
 pub mod client;
+pub mod client_attribute;
 pub mod client_policy;
 pub mod client_scope;
 pub mod clock;
@@ -26,6 +27,7 @@ pub mod organization;
 pub mod realm;
 pub mod required_action;
 pub mod role;
+pub mod scope_attribute;
 pub mod secrets;
 pub mod text;
 pub mod user;

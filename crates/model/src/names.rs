@@ -34,3 +34,11 @@ macro_rules! named_enum {
     };
 }
 pub(crate) use named_enum;
+
+/// Declares a constant for each attribute key.
+macro_rules! attribute_keys {
+    ($($name:ident = $key:literal,)*) => {
+        $(#[doc = concat!("`", $key, "`.")] pub const $name: &str = $key;)*
+    };
+}
+pub(crate) use attribute_keys;

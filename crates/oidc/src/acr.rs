@@ -5,7 +5,7 @@
 
 use indexmap::IndexMap;
 use keyraft_login::protocol::Finished;
-use keyraft_model::{Client, Realm};
+use keyraft_model::{Client, Realm, client_attribute};
 use keyraft_wire::oauth::AuthorizationRequest;
 use serde::Deserialize;
 
@@ -17,7 +17,7 @@ struct Names(IndexMap<String, i64>);
 impl Names {
     /// Those of the client, else of the realm.
     fn of(realm: &Realm, client: &Client) -> Self {
-        let text = client.attribute("acr.loa.map").or_else(|| realm.attribute("acr.loa.map"));
+        let text = client.attribute(client_attribute::ACR_LOA_MAP).or_else(|| realm.attribute("acr.loa.map"));
         let map: IndexMap<String, serde_json::Value> =
             text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
         let level = |value: &serde_json::Value| value.as_i64().or_else(|| value.as_str()?.parse().ok());
@@ -121,7 +121,7 @@ pub(crate) fn wanted(
         names.extend(words.filter(|word| !word.is_empty()).map(str::to_owned));
     }
     if names.is_empty() {
-        let own = client.attribute("default.acr.values").unwrap_or_default().split("##");
+        let own = client.attribute(client_attribute::DEFAULT_ACR_VALUES).unwrap_or_default().split("##");
         names.extend(own.filter(|name| !name.is_empty()).map(str::to_owned));
     }
     let asked = names.iter().map(|name| known.level(name).unwrap_or(0)).min();
@@ -142,14 +142,16 @@ pub(crate) fn requested(
     let mut requested: Vec<String> =
         all.filter(|name| known.level(name) >= least).map(str::to_owned).collect();
     if requested.is_empty() && least.is_some() {
-        requested.extend(client.attribute("minimum.acr.value").map(str::to_owned));
+        requested.extend(client.attribute(client_attribute::MINIMUM_ACR_VALUE).map(str::to_owned));
     }
     requested
 }
 
 /// The level of the client's `minimum.acr.value`.
 pub(crate) fn minimum(realm: &Realm, client: &Client) -> Option<i64> {
-    client.attribute("minimum.acr.value").and_then(|name| Names::of(realm, client).level(name))
+    client
+        .attribute(client_attribute::MINIMUM_ACR_VALUE)
+        .and_then(|name| Names::of(realm, client).level(name))
 }
 
 /// What tokens say about how somebody signed in. Where the flow knows no levels, a proof is level 1 and a session that

@@ -24,7 +24,7 @@ use keyraft_core::protection::Protected;
 use keyraft_core::{ClientView, mappers::pairwise};
 use keyraft_login::Door;
 use keyraft_login::protocol::{Browser, LoginRequest};
-use keyraft_model::{Client, Realm};
+use keyraft_model::{Client, Realm, client_attribute};
 use keyraft_web::{CookieJar, Fields, Form, Locales, Query};
 use keyraft_wire::oauth::{AuthorizationRequest, Params, redirect_uri};
 
@@ -249,7 +249,10 @@ async fn prepare(
 
 /// The request's `max_age`, else the client's `default.max.age`.
 fn max_age(request: &AuthorizationRequest, client: &Client) -> Option<i64> {
-    request.max_age.or_else(|| client.attribute_number("default.max.age")).filter(|secs| *secs >= 0)
+    request
+        .max_age
+        .or_else(|| client.attribute_number(client_attribute::DEFAULT_MAX_AGE))
+        .filter(|secs| *secs >= 0)
 }
 
 /// Whom an `id_token_hint` names; a hint that is none of ours is ignored, as Keycloak does.

@@ -3,16 +3,10 @@
 use keyraft_cluster::command::Notice;
 use keyraft_core::{ClientView, Core, Error, RealmView, outbound::UrlSource};
 use keyraft_crypto::random;
-use keyraft_model::{ClientUuid, DurationMs, UnixMs};
-use keyraft_wire::{
-    oauth::redirect_uri,
-    oidc::claims::{Claim, Claims, Object},
-};
+use keyraft_model::{ClientUuid, DurationMs, UnixMs, client_attribute};
+use keyraft_wire::{oauth::redirect_uri, oidc::claims::{Claim, Claims, Object}};
 
-use crate::{
-    mappers::subject,
-    tokens::{Use, sign},
-};
+use crate::{mappers::subject, tokens::{Use, sign}};
 
 pub(crate) use keyraft_core::logout::{end, end_several};
 /// How long a logout token lives.
@@ -56,11 +50,12 @@ fn logout_token(
     let settings = &client.client;
     let mut events = Object::default();
     events.put(EVENT, Claim::Object(Object::default()));
-    if settings.is_attribute("backchannel.logout.revoke.offline.tokens") {
+    if settings.is_attribute(client_attribute::BACKCHANNEL_LOGOUT_REVOKE_OFFLINE_TOKENS) {
         events.put("revoke_offline_access", Claim::Bool(true));
     }
-    let names_session =
-        settings.attribute("backchannel.logout.session.required").is_some_and(|text| text == "true");
+    let names_session = settings
+        .attribute(client_attribute::BACKCHANNEL_LOGOUT_SESSION_REQUIRED)
+        .is_some_and(|text| text == "true");
     let claims = Claims {
         exp: Some(now.plus(LIFESPAN).secs()),
         iat: Some(now.secs()),

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use keyraft_core::{Core, outbound::UrlSource};
 use keyraft_crypto::jose;
 use keyraft_crypto::keys::{Algorithm, VerifyingKey};
-use keyraft_model::{Client, RealmId};
+use keyraft_model::{Client, RealmId, client_attribute};
 use quick_cache::sync::Cache;
 
 use crate::Oidc;
@@ -30,16 +30,19 @@ pub(crate) async fn published(
     client: &Client,
     kid: Option<&str>,
 ) -> Option<Vec<VerifyingKey>> {
-    if client.is_attribute("use.jwks.url") {
-        let (url, source) = (client.attribute("jwks.url")?, UrlSource::of_client(client));
+    if client.is_attribute(client_attribute::USE_JWKS_URL) {
+        let (url, source) = (client.attribute(client_attribute::JWKS_URL)?, UrlSource::of_client(client));
         return oidc.client_keys.fetch(&oidc.core, realm, url, source, kid).await;
     }
-    if client.is_attribute("use.jwks.string") {
-        return jose::parse_jwks(client.attribute("jwks.string")?).ok();
+    if client.is_attribute(client_attribute::USE_JWKS_STRING) {
+        return jose::parse_jwks(client.attribute(client_attribute::JWKS_STRING)?).ok();
     }
-    let key = match client.attribute("jwt.credential.certificate") {
+    let key = match client.attribute(client_attribute::JWT_CREDENTIAL_CERTIFICATE) {
         Some(text) => VerifyingKey::from_certificate(text, None),
-        None => VerifyingKey::from_public_key(client.attribute("jwt.credential.public.key")?, None),
+        None => VerifyingKey::from_public_key(
+            client.attribute(client_attribute::JWT_CREDENTIAL_PUBLIC_KEY)?,
+            None,
+        ),
     };
     key.ok().map(|key| vec![key])
 }

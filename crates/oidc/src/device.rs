@@ -11,13 +11,13 @@ pub(crate) mod page;
 use keyraft_cluster::command::{DeviceDecision, Hash};
 use keyraft_core::{Core, Error};
 use keyraft_login::protocol::{Browser, Refused};
-use keyraft_model::Client;
+use keyraft_model::{Client, client_attribute};
 
 pub(crate) use codes::DeviceCode;
 
 /// Whether a client's devices may ask.
 pub(crate) fn is_allowed(client: &Client) -> bool {
-    client.is_attribute("oauth2.device.authorization.grant.enabled")
+    client.is_attribute(client_attribute::OAUTH2_DEVICE_AUTHORIZATION_GRANT_ENABLED)
 }
 
 /// The address where a person who said yes reads how it ended.

@@ -5,7 +5,7 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
 use keyraft_crypto::keys::Algorithm;
-use keyraft_model::ClientScope;
+use keyraft_model::{ClientScope, scope_attribute};
 use keyraft_wire::oidc::discovery::{Discovery, Offer};
 use serde::Deserialize;
 
@@ -73,5 +73,7 @@ pub(crate) async fn root(
 /// A scope can keep itself out of the document.
 fn is_listed(scope: &ClientScope) -> bool {
     scope.protocol.as_deref().is_none_or(|protocol| protocol == "openid-connect")
-        && scope.attribute("include.in.openid.provider.metadata").is_none_or(|text| text == "true")
+        && scope
+            .attribute(scope_attribute::INCLUDE_IN_OPENID_PROVIDER_METADATA)
+            .is_none_or(|text| text == "true")
 }

@@ -12,7 +12,7 @@ use keyraft_cluster::View;
 use keyraft_cluster::session::Notes;
 use keyraft_core::client_policies::{self, Violation};
 use keyraft_core::{ClientView, eligibility};
-use keyraft_model::Event;
+use keyraft_model::{Event, client_attribute};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
 use keyraft_wire::oidc::claims::{Claim, Claims};
@@ -224,7 +224,7 @@ impl Question<'_> {
         mappers::apply(context.mappers, &context, Target::Introspection, &mut claims);
         self.keep_narrow(&mut claims);
         let is_addressed = is_refresh_token
-            || self.client.client.is_attribute("allow.token.introspection.without.audience.check")
+            || self.client.client.is_attribute(client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK)
             || self.is_for_client(&claims);
         if !is_addressed {
             return Ok(None);
@@ -282,7 +282,7 @@ impl Question<'_> {
 
     /// The claims once more as a signed token, for a client that may ask for that and does.
     fn wants_jwt(&self) -> bool {
-        let may = self.client.client.is_attribute("client.introspection.response.allow.jwt.claim.enabled");
+        let may = self.client.client.is_attribute(client_attribute::INTROSPECTION_JWT_CLAIM_ENABLED);
         let accept = self.asked.headers.get_all(header::ACCEPT).iter().filter_map(|line| line.to_str().ok());
         may && accept.flat_map(|line| line.split(',')).any(|kind| kind.trim() == "application/jwt")
     }

@@ -16,7 +16,7 @@ use http::{HeaderValue, StatusCode, header};
 use keyraft_cluster::session::UserSession;
 use keyraft_core::ClientView;
 use keyraft_login::identity;
-use keyraft_model::{Client, UnixMs};
+use keyraft_model::{Client, UnixMs, client_attribute};
 use keyraft_web::{CookieJar, Fields, Form, Query};
 use keyraft_wire::oauth::{ErrorCode, Params, RedirectUris, redirect_uri};
 
@@ -215,7 +215,7 @@ impl Wish {
 /// nothing at all) means its redirect URIs and `-` nowhere.
 fn may_go(asked: &Asked, client: &Client, uri: &str) -> bool {
     let mut patterns = Vec::new();
-    for pattern in client.attribute("post.logout.redirect.uris").unwrap_or("+").split("##") {
+    for pattern in client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS).unwrap_or("+").split("##") {
         match pattern {
             "+" => patterns.extend_from_slice(&client.redirect_uris),
             "-" | "" => {}

@@ -13,6 +13,7 @@ use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_core::client_policies::Violation;
 use keyraft_core::protection::Protected;
+use keyraft_model::client_attribute;
 use keyraft_web::Form;
 use keyraft_wire::oauth::token_request::{self, GrantType, Unreadable};
 use keyraft_wire::oauth::{ErrorCode, Params, scope};
@@ -154,7 +155,7 @@ async fn redeem(grant: GrantType, redemption: grants::Redemption<'_>) -> Result<
     let key = dpop::proof(oidc, asked, &Method::POST, "token", None).await?;
     let mut check = PolicyCheck::new(asked, &client.client, redemption.params);
     policies::before_grant(&mut check, grant, &client.client, wanted)?;
-    if key.is_none() && client.client.is_attribute("dpop.bound.access.tokens") {
+    if key.is_none() && client.client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
         return Err(ProofError::Missing.into());
     }
     let redemption = grants::Redemption { key: key.as_deref(), ..redemption };

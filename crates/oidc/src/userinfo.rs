@@ -12,7 +12,7 @@ use keyraft_core::ClientView;
 use keyraft_core::client_policies::{self, Violation};
 use keyraft_core::protection::Protected;
 use keyraft_crypto::keys::Algorithm;
-use keyraft_model::Event;
+use keyraft_model::{Event, client_attribute};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params, scope};
 use keyraft_wire::oidc::claims::{Claim, Object};
@@ -211,7 +211,7 @@ async fn answer(
         return Err(UserinfoError::NotOpenId);
     }
     if token.is_lightweight()
-        && !live.client.client.is_attribute("allow.userinfo.with.lightweight.access.token")
+        && !live.client.client.is_attribute(client_attribute::ALLOW_USERINFO_WITH_LIGHTWEIGHT_ACCESS_TOKEN)
     {
         return Err(UserinfoError::Lightweight);
     }
@@ -241,7 +241,10 @@ async fn answer(
 }
 
 fn is_signed(client: &ClientView) -> bool {
-    !matches!(client.client.attribute("user.info.response.signature.alg"), None | Some("none"))
+    !matches!(
+        client.client.attribute(client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG),
+        None | Some("none")
+    )
 }
 
 const BY_TOKEN: (&str, &str) = ("auth_method", "validate_access_token");
@@ -282,7 +285,7 @@ async fn tell(
         now,
     });
     let mut claims = TokenBuilder::new(context).userinfo();
-    let response = match client.client.attribute("user.info.response.signature.alg") {
+    let response = match client.client.attribute(client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG) {
         None | Some("none") => {
             let body = serde_json::to_vec(&claims)
                 .map_err(|error| keyraft_core::Error::Internal(error.to_string()))?;

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::RealmView;
-use keyraft_model::{Client, Rest};
+use keyraft_model::{Client, Rest, client_attribute};
 use serde_json::{Value, json};
 
 use crate::{
@@ -25,17 +25,20 @@ const METHODS: [(&str, &str); 7] = [
 /// The scope that marks an OpenID Connect request.
 const OPENID: &str = "openid";
 
-/// Which of several methods with a secret a client uses.
-const ONLY_METHOD: &str = "client.secret.authentication.allowed.method";
-
 /// Attributes that are told where they are set, behind the addresses.
 const ANSWERS: [(&str, &str); 6] = [
-    ("backchannel_token_delivery_mode", "ciba.backchannel.token.delivery.mode"),
-    ("backchannel_client_notification_endpoint", "ciba.backchannel.client.notification.endpoint"),
-    ("backchannel_authentication_request_signing_alg", "ciba.backchannel.auth.request.signing.alg"),
-    ("authorization_signed_response_alg", "authorization.signed.response.alg"),
-    ("authorization_encrypted_response_alg", "authorization.encrypted.response.alg"),
-    ("authorization_encrypted_response_enc", "authorization.encrypted.response.enc"),
+    ("backchannel_token_delivery_mode", client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE),
+    (
+        "backchannel_client_notification_endpoint",
+        client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT,
+    ),
+    (
+        "backchannel_authentication_request_signing_alg",
+        client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG,
+    ),
+    ("authorization_signed_response_alg", client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG),
+    ("authorization_encrypted_response_alg", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG),
+    ("authorization_encrypted_response_enc", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC),
 ];
 
 /// Refuses what the description says and nobody could mean.
@@ -96,8 +99,8 @@ pub(super) fn complete(given: &Rest, client: &mut Rest) {
         let mut put = |name: &str, value: Option<String>| {
             attributes.extend(value.map(|value| (name.to_owned(), json!(value))));
         };
-        put(ONLY_METHOD, method.map(str::to_owned));
-        put("default.acr.values", acr);
+        put(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD, method.map(str::to_owned));
+        put(client_attribute::DEFAULT_ACR_VALUES, acr);
         for (member, attribute) in ANSWERS {
             put(attribute, body::text(given, member).map(str::to_owned));
         }
@@ -112,14 +115,14 @@ pub(super) fn complete(given: &Rest, client: &mut Rest) {
 pub(super) fn attributes() -> Vec<&'static str> {
     let tables = ALGORITHMS.into_iter().chain(ATTRIBUTES).chain(ANSWERS).chain(SWITCHES);
     let others = [
-        ONLY_METHOD,
-        "default.acr.values",
-        "jwks.string",
-        "jwks.url",
-        "post.logout.redirect.uris",
-        "request.uris",
-        "use.jwks.string",
-        "use.jwks.url",
+        client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD,
+        client_attribute::DEFAULT_ACR_VALUES,
+        client_attribute::JWKS_STRING,
+        client_attribute::JWKS_URL,
+        client_attribute::POST_LOGOUT_REDIRECT_URIS,
+        client_attribute::REQUEST_URIS,
+        client_attribute::USE_JWKS_STRING,
+        client_attribute::USE_JWKS_URL,
     ];
     tables.map(|(_, attribute)| attribute).chain(others).collect()
 }
@@ -139,9 +142,12 @@ pub(super) fn take_openid(realm: &RealmView, client: &mut Rest) -> bool {
 
 /// Members that switch something on or off.
 const SWITCHES: [(&str, &str); 3] = [
-    ("tls_client_certificate_bound_access_tokens", "tls.client.certificate.bound.access.tokens"),
-    ("dpop_bound_access_tokens", "dpop.bound.access.tokens"),
-    ("require_pushed_authorization_requests", "require.pushed.authorization.requests"),
+    (
+        "tls_client_certificate_bound_access_tokens",
+        client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS,
+    ),
+    ("dpop_bound_access_tokens", client_attribute::DPOP_BOUND_ACCESS_TOKENS),
+    ("require_pushed_authorization_requests", client_attribute::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS),
 ];
 
 /// What is told only at certain moments.
@@ -168,7 +174,7 @@ pub(super) fn client(realm: &RealmView, client: &Client, address: &str, moment: 
     let secret = client.secret.as_deref().filter(|_| has_secret);
     put("redirect_uris", Some(json!(client.redirect_uris)));
     put("token_endpoint_auth_method", Some(json!(method)));
-    put("token_endpoint_auth_signing_alg", text("token.endpoint.auth.signing.alg"));
+    put("token_endpoint_auth_signing_alg", text(client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG));
     put("grant_types", Some(json!(grants(client))));
     put("response_types", Some(json!(responses(client))));
     put("client_id", Some(json!(client.client_id)));
@@ -176,44 +182,54 @@ pub(super) fn client(realm: &RealmView, client: &Client, address: &str, moment: 
     put("client_name", client.name.as_ref().map(|name| json!(name)));
     put("client_uri", client.base_url.as_ref().map(|url| json!(url)));
     // Keycloak omits these three. An update that repeats the response would then delete them.
-    put("logo_uri", text("logoUri"));
-    put("policy_uri", text("policyUri"));
-    put("tos_uri", text("tosUri"));
+    put("logo_uri", text(client_attribute::LOGO_URI));
+    put("policy_uri", text(client_attribute::POLICY_URI));
+    put("tos_uri", text(client_attribute::TOS_URI));
     let scopes = realm.scopes_of(&client.optional_client_scopes).map(|scope| scope.name.as_str());
     let scopes = moment.openid.then_some(OPENID).into_iter().chain(scopes);
     put("scope", Some(json!(scopes.collect::<Vec<_>>().join(" "))));
-    put("jwks_uri", text("jwks.url"));
-    put("jwks", client.attribute("jwks.string").and_then(|text| serde_json::from_str(text).ok()));
+    put("jwks_uri", text(client_attribute::JWKS_URL));
+    put(
+        "jwks",
+        client.attribute(client_attribute::JWKS_STRING).and_then(|text| serde_json::from_str(text).ok()),
+    );
     let is_pairwise = client.protocol_mappers.iter().any(|it| it.protocol_mapper.contains("pairwise-sub"));
     put("subject_type", Some(json!(if is_pairwise { "pairwise" } else { "public" })));
     for (name, attribute) in ALGORITHMS {
         put(name, text(attribute));
     }
-    put("default_acr_values", text("default.acr.values").map(|_| list(client, "default.acr.values")));
-    put("request_uris", Some(list(client, "request.uris")));
+    put(
+        "default_acr_values",
+        text(client_attribute::DEFAULT_ACR_VALUES)
+            .map(|_| list(client, client_attribute::DEFAULT_ACR_VALUES)),
+    );
+    put("request_uris", Some(list(client, client_attribute::REQUEST_URIS)));
     put(SWITCHES[0].0, is_on(SWITCHES[0].1));
-    put("tls_client_auth_subject_dn", text("x509.subjectdn"));
+    put("tls_client_auth_subject_dn", text(client_attribute::X509_SUBJECTDN));
     put(SWITCHES[1].0, is_on(SWITCHES[1].1));
     put(
         "post_logout_redirect_uris",
-        Some(match client.attribute("post.logout.redirect.uris") {
+        Some(match client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS) {
             None | Some("+") => json!(client.redirect_uris),
-            Some(_) => list(client, "post.logout.redirect.uris"),
+            Some(_) => list(client, client_attribute::POST_LOGOUT_REDIRECT_URIS),
         }),
     );
     put("client_id_issued_at", moment.issued_at.map(|secs| json!(secs)));
     put("client_secret_expires_at", secret.map(|_| json!(0)));
     put("registration_client_uri", Some(json!(address)));
     put("registration_access_token", moment.token.map(|token| json!(token)));
-    put("backchannel_logout_uri", text("backchannel.logout.url"));
+    put("backchannel_logout_uri", text(client_attribute::BACKCHANNEL_LOGOUT_URL));
     // Keycloak says so whatever is set.
     put("backchannel_logout_session_required", Some(json!(false)));
     for (name, attribute) in ANSWERS {
         put(name, text(attribute));
     }
     put(SWITCHES[2].0, is_on(SWITCHES[2].1));
-    put("frontchannel_logout_uri", text("frontchannel.logout.url"));
-    put("frontchannel_logout_session_required", is_on("frontchannel.logout.session.required"));
+    put("frontchannel_logout_uri", text(client_attribute::FRONTCHANNEL_LOGOUT_URL));
+    put(
+        "frontchannel_logout_session_required",
+        is_on(client_attribute::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED),
+    );
     told
 }
 
@@ -227,7 +243,9 @@ fn method(client: &Client) -> &str {
         return "none";
     }
     let authenticator = client.client_authenticator_type.as_str();
-    let only = client.attribute(ONLY_METHOD).filter(|_| authenticator == "client-secret");
+    let only = client
+        .attribute(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD)
+        .filter(|_| authenticator == "client-secret");
     let first = METHODS.iter().find(|(_, kind)| *kind == authenticator);
     only.or(first.map(|(method, _)| *method)).unwrap_or_default()
 }

@@ -10,7 +10,7 @@ use keyraft_crypto::{
     keys::RsaBits,
     keystore::{Keystore, OwnKey},
 };
-use keyraft_model::{Client, Operation};
+use keyraft_model::{Client, Operation, client_attribute};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
@@ -273,7 +273,11 @@ fn as_update(prefix: &str, keys: &ClientKeys) -> ClientInput {
     let parts = parts.map(|(suffix, value)| (format!("{prefix}.{suffix}"), value.clone()));
     let mut attributes = AttributesInput(parts.into());
     if let Some(jwks) = keys.jwks.as_deref() {
-        let settings = [("jwks.string", jwks), ("use.jwks.string", "true"), ("use.jwks.url", "false")];
+        let settings = [
+            (client_attribute::JWKS_STRING, jwks),
+            (client_attribute::USE_JWKS_STRING, "true"),
+            (client_attribute::USE_JWKS_URL, "false"),
+        ];
         attributes.0.extend(settings.map(|(name, value)| (name.to_owned(), Some(value.to_owned()))));
     }
     ClientInput { attributes: Some(attributes), ..ClientInput::default() }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_model::{Client, Flow};
+use keyraft_model::{Client, Flow, client_attribute};
 use serde_json::Value;
 
 use super::rules::{Judged, refuse};
 use crate::{RealmView, flows::walk};
 
 /// Which names stand for which levels; a client without such a map has its realm's.
-const MAP: &str = "acr.loa.map";
+const MAP: &str = client_attribute::ACR_LOA_MAP;
 /// The step that reaches a level, and where its configuration says which.
 const STEP: &str = "conditional-level-of-authentication";
 const LEVEL: &str = "loa-condition-level";
@@ -30,13 +30,13 @@ pub(super) fn judge(realm: &RealmView, client: &Client) -> Vec<Judged> {
     let is_known =
         |value: &str| value.is_empty() || names.contains_key(value) || steps.iter().any(|s| s == value);
     let mut judged = Vec::new();
-    let defaults = client.attribute("default.acr.values").unwrap_or_default();
+    let defaults = client.attribute(client_attribute::DEFAULT_ACR_VALUES).unwrap_or_default();
     if !defaults.split("##").all(is_known) {
         let rule = "Default ACR values need to contain values specified in the ACR-To-Loa mapping or number levels \
                     from set realm browser flow";
         judged.push(refuse("default.acr.values", rule));
     }
-    if !is_known(client.attribute("minimum.acr.value").unwrap_or_default()) {
+    if !is_known(client.attribute(client_attribute::MINIMUM_ACR_VALUE).unwrap_or_default()) {
         let rule = "Minimum ACR value needs to be value specified in the ACR-To-Loa mapping or number level from set \
                     realm browser flow";
         judged.push(refuse("minimum.acr.value", rule));

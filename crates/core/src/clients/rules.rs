@@ -3,7 +3,7 @@
 //! URLs that browsers are sent to must not be script: an administrator of clients is not one of the people
 //! who sign in there.
 
-use keyraft_model::Client;
+use keyraft_model::{Client, client_attribute};
 use url::Url;
 
 use crate::{
@@ -125,19 +125,19 @@ pub(crate) fn check_imported_urls(client: &Client) -> Judged {
 
 /// The attributes that [`urls`] and [`redirects`] check.
 const URL_ATTRIBUTES: [&str; 8] = [
-    "backchannel.logout.url",
-    "frontchannel.logout.url",
-    "policyUri",
-    "tosUri",
-    "jwks.url",
-    "logoUri",
-    "request.uris",
-    "post.logout.redirect.uris",
+    client_attribute::BACKCHANNEL_LOGOUT_URL,
+    client_attribute::FRONTCHANNEL_LOGOUT_URL,
+    client_attribute::POLICY_URI,
+    client_attribute::TOS_URI,
+    client_attribute::JWKS_URL,
+    client_attribute::LOGO_URI,
+    client_attribute::REQUEST_URIS,
+    client_attribute::POST_LOGOUT_REDIRECT_URIS,
 ];
 
 fn redirects(client: &Client) -> Vec<Judged> {
     let mut judged: Vec<_> = client.redirect_uris.iter().map(|uri| redirect(uri, "A redirect URI")).collect();
-    let after_logout = client.attribute("post.logout.redirect.uris").unwrap_or_default();
+    let after_logout = client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS).unwrap_or_default();
     let after_logout = after_logout.split("##").filter(|uri| !matches!(*uri, "" | "+" | "-"));
     judged.extend(after_logout.map(|uri| redirect(uri, "A post-logout redirect URI")));
     judged
@@ -155,24 +155,28 @@ fn urls(client: &Client) -> Vec<Judged> {
         },
         url(&text(&client.base_url), "Base URL", true),
         url(&text(&client.admin_url), admin_url, true),
-        url(client.attribute("backchannel.logout.url").unwrap_or_default(), "Backchannel logout URL", true),
+        url(
+            client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL).unwrap_or_default(),
+            "Backchannel logout URL",
+            true,
+        ),
     ];
     let named = [
-        ("frontchannel.logout.url", "Front-channel logout URL"),
-        ("policyUri", "Policy URL"),
-        ("tosUri", "Terms of service URL"),
-        ("jwks.url", "JWKS URL"),
+        (client_attribute::FRONTCHANNEL_LOGOUT_URL, "Front-channel logout URL"),
+        (client_attribute::POLICY_URI, "Policy URL"),
+        (client_attribute::TOS_URI, "Terms of service URL"),
+        (client_attribute::JWKS_URL, "JWKS URL"),
     ];
     let named =
         named.map(|(attribute, name)| url(client.attribute(attribute).unwrap_or_default(), name, false));
     judged.extend(named);
-    let logo = client.attribute("logoUri").unwrap_or_default();
+    let logo = client.attribute(client_attribute::LOGO_URI).unwrap_or_default();
     if is_illegal(logo) {
         judged.push(refuse("logoUri", "Logo URL uses an illegal scheme"));
     } else if !is_uri(logo) {
         judged.push(refuse("logoUri", "Logo URL is not a valid URL"));
     }
-    for uri in client.attribute("request.uris").unwrap_or_default().split("##") {
+    for uri in client.attribute(client_attribute::REQUEST_URIS).unwrap_or_default().split("##") {
         if is_illegal(uri) {
             judged.push(refuse("request.uris", "Valid request URIs has a value with illegal scheme"));
         } else if !is_uri(uri) {

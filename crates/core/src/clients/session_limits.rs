@@ -1,6 +1,6 @@
 //! How long a client's sessions may last: no longer than those of its realm, in which they live.
 
-use keyraft_model::{Client, DurationMs, Realm};
+use keyraft_model::{Client, DurationMs, Realm, client_attribute};
 
 use super::rules::{Judged, refuse};
 
@@ -15,8 +15,8 @@ pub(super) fn judge(realm: &Realm, client: &Client) -> [Judged; 2] {
         refuse(attribute, &format!("Client session {what} cannot exceed realm SSO session {what}{or}."))
     };
     [
-        within("client.session.idle.timeout", Realm::session_idle, "idle timeout", "idle timeout"),
-        within("client.session.max.lifespan", Realm::session_max, "max lifespan", "Max span"),
+        within(client_attribute::SESSION_IDLE_TIMEOUT, Realm::session_idle, "idle timeout", "idle timeout"),
+        within(client_attribute::SESSION_MAX_LIFESPAN, Realm::session_max, "max lifespan", "Max span"),
     ]
 }
 

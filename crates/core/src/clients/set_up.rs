@@ -8,7 +8,7 @@ use keyraft_crypto::{
     digest, encoding,
     keys::{KeyMaterial, RsaBits},
 };
-use keyraft_model::{Client, UnixMs};
+use keyraft_model::{Client, UnixMs, client_attribute};
 
 use super::ClientInput;
 use crate::Error;
@@ -57,9 +57,12 @@ pub(super) fn openid_connect(client: &mut Client, given: &ClientInput) {
             client.admin_url = Some(root.to_owned());
         }
     }
-    if client.attribute("backchannel.logout.url").is_none() {
-        for (name, value) in [("session.required", "true"), ("revoke.offline.tokens", "false")] {
-            client.attributes.insert(format!("backchannel.logout.{name}"), value.to_owned());
+    if client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL).is_none() {
+        for (name, value) in [
+            (client_attribute::BACKCHANNEL_LOGOUT_SESSION_REQUIRED, "true"),
+            (client_attribute::BACKCHANNEL_LOGOUT_REVOKE_OFFLINE_TOKENS, "false"),
+        ] {
+            client.attributes.insert(name.to_owned(), value.to_owned());
         }
     }
 }

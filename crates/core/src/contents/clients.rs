@@ -1,5 +1,6 @@
 //! The built-in clients.
 
+use keyraft_model::client_attribute;
 use serde_json::{Value, json};
 
 use super::{
@@ -61,7 +62,7 @@ pub(crate) fn allow_account_role(given: &mut Representation, role: &str) {
 /// Sets the attribute `realm_client`, which Keycloak derives from the client id and older exports lack.
 pub(super) fn mark_realm_client(given: &mut Representation, id: &str) {
     if let Some(client) = find(given, id) {
-        object(client, "attributes").entry("realm_client").or_insert(json!("true"));
+        object(client, "attributes").entry(client_attribute::REALM_CLIENT).or_insert(json!("true"));
     }
 }
 

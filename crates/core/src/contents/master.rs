@@ -1,5 +1,6 @@
 //! The realm `master`, and the clients in it whose roles are authority over a realm.
 
+use keyraft_model::client_attribute;
 use serde_json::{Value, json};
 
 use super::{
@@ -71,7 +72,7 @@ pub(crate) fn admin_client(realm: &str) -> (Value, Vec<Value>) {
         "bearerOnly": true,
         "standardFlowEnabled": true,
         "clientAuthenticatorType": "client-secret",
-        "attributes": {"realm_client": "true"},
+        "attributes": {client_attribute::REALM_CLIENT: "true"},
         "fullScopeAllowed": false,
         "nodeReRegistrationTimeout": 0
     });

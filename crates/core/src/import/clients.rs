@@ -1,6 +1,6 @@
 //! Clients.
 
-use keyraft_model::{Client, ClientUuid, Rest, ScopeId, UnixMs};
+use keyraft_model::{Client, ClientUuid, Rest, ScopeId, UnixMs, client_attribute};
 use serde_json::{Value, json};
 use url::Url;
 
@@ -88,7 +88,7 @@ fn client(
     let optionals = take_named(&mut given, "optionalClientScopes", path, names)?;
     let mut client: Client = entity(given, path)?;
     // Clients that stand for a realm in `master` speak no protocol, and are exported so.
-    let is_realm = client.bearer_only && client.is_attribute("realm_client");
+    let is_realm = client.bearer_only && client.is_attribute(client_attribute::REALM_CLIENT);
     if client.protocol.is_none() && !is_realm {
         client.protocol = Some("openid-connect".into());
     }
@@ -101,7 +101,7 @@ fn client(
     }
     if client.secret.is_none() && client.is_confidential() {
         client.secret = Some(keyraft_crypto::random::alphanumeric(SECRET_CHARS));
-        client.attributes.insert("client.secret.creation.time".into(), now.secs().to_string());
+        client.attributes.insert(client_attribute::SECRET_CREATION_TIME.into(), now.secs().to_string());
     }
     Ok(client)
 }
@@ -141,7 +141,7 @@ fn fill(given: &mut Rest) {
         }
     }
     if let Some(Value::Object(attributes)) = given.get_mut("attributes") {
-        attributes.entry("realm_client").or_insert(json!("false"));
+        attributes.entry(client_attribute::REALM_CLIENT).or_insert(json!("false"));
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tells who chose the destination of an outbound connection.
 
-use keyraft_model::Client;
+use keyraft_model::{Client, client_attribute};
 
 /// The party that chose a URL or host. It determines which networks the connection may reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -35,8 +35,11 @@ impl UrlSource {
     pub fn of_request_uri(client: &Client, request_uri: &str) -> Self {
         let requested = without_fragment(request_uri);
         let below_root = client.root_url.as_deref().and_then(|root| requested.strip_prefix(root));
-        let mut registered =
-            client.attribute("request.uris").unwrap_or_default().split("##").map(without_fragment);
+        let mut registered = client
+            .attribute(client_attribute::REQUEST_URIS)
+            .unwrap_or_default()
+            .split("##")
+            .map(without_fragment);
         if registered.any(|uri| uri == requested || (uri.starts_with('/') && Some(uri) == below_root)) {
             Self::of_client(client)
         } else {

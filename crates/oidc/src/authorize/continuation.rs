@@ -8,6 +8,7 @@ use keyraft_cluster::session::Notes;
 use keyraft_core::{Error, client_policies::ClientPolicies};
 use keyraft_crypto::{digest, encoding};
 use keyraft_login::protocol::{Browser, Finished, Granted, LoginRequest};
+use keyraft_model::client_attribute;
 use keyraft_wire::oauth::pkce::Method;
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType};
 use serde::{Deserialize, Serialize};
@@ -270,7 +271,8 @@ impl Continuation {
     ) -> Answer {
         let client = &browser.client.client;
         let issuer = browser.origin.issuer(&browser.realm.realm);
-        let has_session_state = !client.is_attribute("exclude.session.state.from.auth.response");
+        let has_session_state =
+            !client.is_attribute(client_attribute::EXCLUDE_SESSION_STATE_FROM_AUTH_RESPONSE);
         let action =
             request.action.as_deref().filter(|_| finished.action_status.is_some_and(|it| it != "error"));
         Answer::to(&issuer, &self.redirect_uri, self.mode())

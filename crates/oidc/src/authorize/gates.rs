@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use http::StatusCode;
 use keyraft_core::client_policies::Violation;
 use keyraft_core::{ClientView, Error};
-use keyraft_model::Client;
+use keyraft_model::{Client, client_attribute};
 use keyraft_wire::oauth::authorization_request::Unreadable;
 use keyraft_wire::oauth::pkce::{self, Method};
 use keyraft_wire::oauth::resource::is_resource;
@@ -302,7 +302,7 @@ pub(super) fn flow_that_is_off(client: &Client, kind: ResponseType) -> Option<&'
         Some(STANDARD_FLOW_OFF)
     } else if kind.is_front_channel() && !client.implicit_flow_enabled {
         Some(IMPLICIT_FLOW_OFF)
-    } else if kind.is_front_channel() && client.is_attribute("dpop.bound.access.tokens") {
+    } else if kind.is_front_channel() && client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
         // No proof comes through the browser: the token would serve whoever finds it.
         Some(BOUND_TOKENS_ONLY)
     } else {
@@ -311,7 +311,9 @@ pub(super) fn flow_that_is_off(client: &Client, kind: ResponseType) -> Option<&'
 }
 
 fn pushed_only(view: &View<'_>) -> Result<(), Shut> {
-    if !view.request.pushed && view.client.client.is_attribute("require.pushed.authorization.requests") {
+    if !view.request.pushed
+        && view.client.client.is_attribute(client_attribute::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS)
+    {
         return Err(invalid("Pushed Authorization Request is only allowed."));
     }
     Ok(())
@@ -360,7 +362,7 @@ pub(super) fn is_implicit(kind: ResponseType) -> bool {
 
 /// The `code_challenge_method` that a client has to use.
 pub(super) fn required_method(client: &ClientView) -> Option<&str> {
-    client.client.attribute("pkce.code.challenge.method")
+    client.client.attribute(client_attribute::PKCE_CODE_CHALLENGE_METHOD)
 }
 
 /// PKCE (RFC 7636): what the client must send, and whether it did.

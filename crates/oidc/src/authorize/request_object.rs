@@ -6,7 +6,7 @@
 
 use keyraft_core::outbound::{OutboundError, UrlSource};
 use keyraft_crypto::{jose, keys::Algorithm};
-use keyraft_model::Client;
+use keyraft_model::{Client, client_attribute};
 use keyraft_wire::oauth::{Params, RedirectUris, redirect_uri, scope};
 use serde_json::{Map, Value};
 
@@ -147,12 +147,12 @@ pub(crate) async fn unpack_pushed(
 
 /// How the client must send its requests, in Keycloak's words.
 fn due(client: &Client) -> &str {
-    client.attribute("request.object.required").unwrap_or_default()
+    client.attribute(client_attribute::REQUEST_OBJECT_REQUIRED).unwrap_or_default()
 }
 
 /// The only algorithm that the client's objects may have.
 fn due_algorithm(client: &Client) -> Option<&str> {
-    client.attribute("request.object.signature.alg").filter(|due| !due.is_empty())
+    client.attribute(client_attribute::REQUEST_OBJECT_SIGNATURE_ALG).filter(|due| !due.is_empty())
 }
 
 /// Whether the client's settings allow only requests in signed objects.
@@ -189,7 +189,7 @@ pub(crate) fn check_due(client: &Client, sent: Sent) -> Result<(), RequestObject
 
 /// Whether the client registered that address; what is fetched must not be anybody's choice.
 fn check_address(asked: &Asked, client: &Client, address: &str) -> Result<(), RequestObjectError> {
-    let registered = client.attribute("request.uris").unwrap_or_default();
+    let registered = client.attribute(client_attribute::REQUEST_URIS).unwrap_or_default();
     let patterns: Vec<String> =
         registered.split("##").filter(|uri| !uri.is_empty()).map(str::to_owned).collect();
     let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), asked.base_url());

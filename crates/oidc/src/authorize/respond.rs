@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use keyraft_model::{Client, Realm};
+use keyraft_model::{Client, Realm, client_attribute};
 use keyraft_web::page::redirect;
 use keyraft_web::pages::FormPostPage;
 use keyraft_web::{Frame, Messages, Page};
@@ -38,8 +38,8 @@ impl Answer {
     /// Appends `iss` (RFC 9207), unless the client's settings exclude it.
     #[must_use]
     pub fn with_issuer(self, issuer: &str, client: Option<&Client>) -> Self {
-        let is_excluded =
-            client.is_some_and(|client| client.is_attribute("exclude.issuer.from.auth.response"));
+        let is_excluded = client
+            .is_some_and(|client| client.is_attribute(client_attribute::EXCLUDE_ISSUER_FROM_AUTH_RESPONSE));
         self.with("iss", (!is_excluded).then_some(issuer))
     }
 

@@ -10,7 +10,7 @@ use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::ClientView;
 use keyraft_crypto::keys::{Algorithm, VerifyingKey};
 use keyraft_crypto::{digest, jose};
-use keyraft_model::{Client, DurationMs, UnixMs};
+use keyraft_model::{Client, DurationMs, UnixMs, client_attribute};
 use keyraft_wire::oauth::{ErrorCode, Params};
 use serde_json::{Map, Value};
 
@@ -153,7 +153,7 @@ fn audiences(issuer: &str) -> [String; 4] {
 
 /// The algorithms that a client may use: the one of its settings, else all of the kind.
 fn allowed(client: &Client, kind: &[Algorithm]) -> Vec<Algorithm> {
-    let only = client.attribute("token.endpoint.auth.signing.alg");
+    let only = client.attribute(client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG);
     kind.iter().copied().filter(|algorithm| only.is_none_or(|only| only == algorithm.as_str())).collect()
 }
 
@@ -228,7 +228,9 @@ fn check_times<'c>(
 
 /// The longest time until `exp`.
 fn max_lifespan_secs(client: &Client) -> i64 {
-    let most = client.attribute_number("token.endpoint.auth.signing.max.exp").filter(|secs| *secs > 0);
+    let most = client
+        .attribute_number(client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_MAX_EXP)
+        .filter(|secs| *secs > 0);
     most.map_or(MAX_LIFESPAN_SECS, |most| most.saturating_add(SKEW_SECS).min(MAX_LIFESPAN_SECS))
 }
 

@@ -1,7 +1,7 @@
 //! A shared secret, by HTTP Basic or in the body (RFC 6749 section 2.3.1).
 
 use keyraft_crypto::{Secret, encoding};
-use keyraft_model::{Client, UnixMs};
+use keyraft_model::{Client, UnixMs, client_attribute};
 
 use super::{ClientAuthError, Presented};
 
@@ -40,7 +40,7 @@ fn decode(text: &str) -> Option<String> {
 
 /// Refuses a secret whose time is over, as a wrong one.
 pub(super) fn check_age(client: &Client, now: UnixMs) -> Result<(), ClientAuthError> {
-    match client.attribute_number(keyraft_core::clients::SECRET_END) {
+    match client.attribute_number(client_attribute::SECRET_EXPIRATION_TIME) {
         Some(end) if end > 0 && end < now.secs() => Err(ClientAuthError::WrongProof),
         Some(_) | None => Ok(()),
     }
@@ -48,7 +48,7 @@ pub(super) fn check_age(client: &Client, now: UnixMs) -> Result<(), ClientAuthEr
 
 /// Compares the secret in constant time, so that its beginning cannot be guessed by the clock.
 pub(super) fn prove(client: &Client, presented: &Presented<'_>) -> Result<(), ClientAuthError> {
-    let allowed = match client.attribute("client.secret.authentication.allowed.method") {
+    let allowed = match client.attribute(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD) {
         Some("client_secret_basic") => Some("client_secret_basic"),
         Some("client_secret_post") => Some("client_secret_post"),
         _ => None,

@@ -9,7 +9,7 @@ use http::{StatusCode, header};
 use keyraft_cluster::command::StartDevice;
 use keyraft_core::client_policies::{Event, Violation};
 use keyraft_core::{ClientView, Error};
-use keyraft_model::DurationMs;
+use keyraft_model::{DurationMs, client_attribute};
 use keyraft_web::page::NO_STORE;
 use keyraft_web::{Fields, Form};
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
@@ -195,8 +195,9 @@ async fn wait(
     let (realm, client, sessions) = (&asked.realm.realm, &client.client, &oidc.core.sessions);
     let secs =
         |name: &str, of_realm: i64| client.attribute_number(name).filter(|it| *it > 0).unwrap_or(of_realm);
-    let expires_in = secs("oauth2.device.code.lifespan", realm.oauth2_device_code_lifespan);
-    let interval = secs("oauth2.device.polling.interval", realm.oauth2_device_polling_interval);
+    let expires_in = secs(client_attribute::OAUTH2_DEVICE_CODE_LIFESPAN, realm.oauth2_device_code_lifespan);
+    let interval =
+        secs(client_attribute::OAUTH2_DEVICE_POLLING_INTERVAL, realm.oauth2_device_polling_interval);
     let lifespan = DurationMs::from_secs(expires_in);
     let expires = sessions.view().await?.now().plus(lifespan);
     for _ in 0..DRAWS {

@@ -6,6 +6,7 @@ use keyraft_cluster::session::{Kind, Notes, UserSession};
 use keyraft_core::UserRecord;
 use keyraft_core::sessions::{Started, new_limits};
 use keyraft_core::{Error, limits};
+use keyraft_model::client_attribute;
 use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{GrantError, Redemption};
@@ -39,7 +40,7 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     ]
     .into_iter()
     .collect();
-    let session = if client.is_attribute("client_credentials.use_refresh_token") {
+    let session = if client.is_attribute(client_attribute::CLIENT_CREDENTIALS_USE_REFRESH_TOKEN) {
         Some(start(&request, &user, &scopes.all(), notes.clone(), ip).await?)
     } else {
         None

@@ -11,7 +11,7 @@ use keyraft_cluster::command::{AttachClient, NewClientSession};
 use keyraft_cluster::session::{ClientSession, Kind, Notes, UserSession};
 use keyraft_core::sessions::Started;
 use keyraft_core::{Error, UserRecord, consent_screen, limits};
-use keyraft_model::{Client, UnixMs};
+use keyraft_model::{Client, UnixMs, client_attribute};
 use keyraft_wire::oauth::ErrorCode;
 use keyraft_wire::oauth::scope::OFFLINE_ACCESS;
 use keyraft_wire::oauth::token_request::GrantType;
@@ -109,7 +109,7 @@ impl ExchangeError {
 /// See [`GrantError`].
 pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError> {
     let Redemption { oidc, asked, client, params, .. } = request;
-    if !client.client.is_attribute("standard.token.exchange.enabled") {
+    if !client.client.is_attribute(client_attribute::STANDARD_TOKEN_EXCHANGE_ENABLED) {
         return Err(ExchangeError::Off.into());
     }
     if let Some(name) = UNSUPPORTED.into_iter().find(|name| params.get(name).is_some()) {
@@ -225,7 +225,7 @@ fn check_binding(client: &Client, token: &Token, proven: Option<&str>) -> Result
 /// What the client asks for, if it may have that.
 fn issued(client: &Client, named: Option<&str>) -> Result<Issued, ExchangeError> {
     let Some(named) = named else { return Ok(Issued::AccessToken) };
-    let may_refresh = client.attribute("standard.token.exchange.enableRefreshRequestedTokenType");
+    let may_refresh = client.attribute(client_attribute::STANDARD_TOKEN_EXCHANGE_REFRESH);
     match Issued::named(named) {
         Some(Issued::RefreshToken) if may_refresh != Some("SAME_SESSION") => {
             Err(ExchangeError::RequestedType)

@@ -9,6 +9,7 @@ use keyraft_core::ClientView;
 use keyraft_core::client_policies::{Event, Violation};
 use keyraft_login::identity;
 use keyraft_login::pages::{ClientFrame, SigningOutPage, signed_out};
+use keyraft_model::client_attribute;
 use keyraft_web::headers::ContentPolicy;
 use keyraft_web::layout::Link;
 use keyraft_web::page::redirect;
@@ -53,7 +54,7 @@ impl Leaving<'_> {
         let confirms = wish
             .client
             .as_ref()
-            .is_some_and(|client| client.client.is_attribute("logout.confirmation.enabled"));
+            .is_some_and(|client| client.client.is_attribute(client_attribute::LOGOUT_CONFIRMATION_ENABLED));
         let response = match (&frames[..], next) {
             ([], Some(next)) if !confirms => redirect(StatusCode::FOUND, &next),
             ([], next) => self.say(wish.client.as_deref(), next),
@@ -109,11 +110,12 @@ impl Leaving<'_> {
 
     fn frame(&self, client: &Arc<ClientView>, sid: &str) -> Option<ClientFrame> {
         let client = &client.client;
-        let url = client.attribute("frontchannel.logout.url")?;
+        let url = client.attribute(client_attribute::FRONTCHANNEL_LOGOUT_URL)?;
         // Anything but a web address would run in our page, or nowhere.
         redirect_uri::origin(url)?;
-        let names_session =
-            client.attribute("frontchannel.logout.session.required").is_none_or(|text| text == "true");
+        let names_session = client
+            .attribute(client_attribute::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED)
+            .is_none_or(|text| text == "true");
         let fields = if names_session {
             ResponseFields::default().with("sid", sid).with("iss", self.asked.issuer.as_str())
         } else {

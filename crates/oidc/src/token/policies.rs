@@ -1,7 +1,7 @@
 //! The client policy events of each grant.
 
 use keyraft_core::client_policies::{Event, Violation};
-use keyraft_model::Client;
+use keyraft_model::{Client, client_attribute};
 use keyraft_wire::oauth::ErrorCode;
 use keyraft_wire::oauth::token_request::GrantType;
 
@@ -67,7 +67,9 @@ fn disabled(grant: GrantType, client: &Client) -> Option<GrantError> {
         GrantType::ClientCredentials if !client.service_accounts_enabled => {
             Some(GrantError::ServiceAccountOff)
         }
-        GrantType::TokenExchange if !client.is_attribute("standard.token.exchange.enabled") => {
+        GrantType::TokenExchange
+            if !client.is_attribute(client_attribute::STANDARD_TOKEN_EXCHANGE_ENABLED) =>
+        {
             Some(ExchangeError::Off.into())
         }
         _ => None,

@@ -1,7 +1,7 @@
 //! The claims of each kind of token. Pure: ids and times come in.
 
 use keyraft_core::ClientView;
-use keyraft_model::UnixMs;
+use keyraft_model::{UnixMs, client_attribute};
 use keyraft_wire::oauth::token_request::GrantType;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
 
@@ -21,7 +21,11 @@ pub struct AccessTokenType {
 /// `Bearer` as a client wants it written, in answers and in access tokens. Case means nothing there (RFC 6749 section 5.1),
 /// but some readers have it in small letters.
 pub fn bearer_type(client: &ClientView) -> &'static str {
-    if client.client.is_attribute("token.response.type.bearer.lower-case") { "bearer" } else { "Bearer" }
+    if client.client.is_attribute(client_attribute::TOKEN_RESPONSE_TYPE_BEARER_LOWER_CASE) {
+        "bearer"
+    } else {
+        "Bearer"
+    }
 }
 
 /// What an ID token vouches for, by half their hashes (OpenID Connect Core 3.1.3.6 and 3.3.2.11, Financial-grade API
@@ -51,7 +55,7 @@ impl<'a> TokenBuilder<'a> {
     /// For a context; the client says whether its tokens are lightweight.
     pub fn new(context: TokenContext<'a>) -> Self {
         let is_lightweight =
-            context.client.client.is_attribute("client.use.lightweight.access.token.enabled");
+            context.client.client.is_attribute(client_attribute::LIGHTWEIGHT_ACCESS_TOKEN_ENABLED);
         Self { context, is_lightweight, key: None }
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{ClientView, Error, RealmView, UserRecord, limits};
 use keyraft_crypto::{jose, random};
-use keyraft_model::UnixMs;
+use keyraft_model::{UnixMs, client_attribute};
 use keyraft_wire::oauth::ResponseType;
 
 use super::issue::signing_realm;
@@ -100,7 +100,7 @@ pub async fn issue(sources: Sources<'_>, wanted: Wanted<'_>) -> Result<FrontToke
             code: wanted.code.map(half),
             state: wanted.state.filter(|state| !state.is_empty()).map(half),
         };
-        let claims = if client.client.is_attribute("id.token.as.detached.signature") {
+        let claims = if client.client.is_attribute(client_attribute::ID_TOKEN_AS_DETACHED_SIGNATURE) {
             builder.detached_signature(random::uuid(), hashes, end)
         } else {
             builder.id_token(random::uuid(), hashes, end)

@@ -7,7 +7,7 @@ use keyraft_cluster::session::{Kind, Notes, UserSession};
 use keyraft_core::client_policies::Effects;
 use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, limits};
 use keyraft_crypto::{jose, random};
-use keyraft_model::UnixMs;
+use keyraft_model::{UnixMs, client_attribute};
 use keyraft_wire::oauth::token_request::GrantType;
 use keyraft_wire::oidc::claims::Claims;
 use serde::Serialize;
@@ -270,7 +270,7 @@ pub(super) async fn signing_realm(
 
 /// Whether a client gets refresh tokens for people. Without them nothing could ever use an offline session.
 pub fn uses_refresh_tokens(client: &ClientView) -> bool {
-    client.client.attribute("use.refresh.tokens").is_none_or(|text| text == "true")
+    client.client.attribute(client_attribute::USE_REFRESH_TOKENS).is_none_or(|text| text == "true")
 }
 
 /// The latest of the times before which tokens count for nothing.
@@ -387,7 +387,9 @@ impl<'a> Maker<'a> {
     fn issues_refresh_tokens(&self) -> bool {
         let client = &self.client.client;
         match self.authorization.grant {
-            GrantType::ClientCredentials => client.is_attribute("client_credentials.use_refresh_token"),
+            GrantType::ClientCredentials => {
+                client.is_attribute(client_attribute::CLIENT_CREDENTIALS_USE_REFRESH_TOKEN)
+            }
             GrantType::TokenExchange => self.issued() == Some(Issued::RefreshToken),
             GrantType::AuthorizationCode
             | GrantType::Password

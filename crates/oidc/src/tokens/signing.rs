@@ -3,7 +3,7 @@
 use keyraft_core::{Error, RealmView};
 use keyraft_crypto::jose::{self, HeaderFields};
 use keyraft_crypto::keys::{Algorithm, SigningKey};
-use keyraft_model::Client;
+use keyraft_model::{Client, client_attribute};
 use serde::Serialize;
 
 /// What a signature is for.
@@ -27,11 +27,11 @@ impl Use {
     /// The client's attribute that names the algorithm.
     const fn attribute(self) -> Option<&'static str> {
         match self {
-            Self::AccessToken => Some("access.token.signed.response.alg"),
+            Self::AccessToken => Some(client_attribute::ACCESS_TOKEN_SIGNED_RESPONSE_ALG),
             // Logout tokens are signed as ID tokens are (OpenID Connect Back-Channel Logout 1.0 section 2.6).
-            Self::IdToken | Self::LogoutToken => Some("id.token.signed.response.alg"),
-            Self::UserInfo => Some("user.info.response.signature.alg"),
-            Self::AuthorizationResponse => Some("authorization.signed.response.alg"),
+            Self::IdToken | Self::LogoutToken => Some(client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG),
+            Self::UserInfo => Some(client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG),
+            Self::AuthorizationResponse => Some(client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG),
             Self::RefreshToken => None,
         }
     }
@@ -39,7 +39,9 @@ impl Use {
     /// `typ` of the header.
     fn typ(self, client: &Client) -> &'static str {
         match self {
-            Self::AccessToken if client.is_attribute("access.token.header.type.rfc9068") => "at+jwt",
+            Self::AccessToken if client.is_attribute(client_attribute::ACCESS_TOKEN_HEADER_TYPE_RFC9068) => {
+                "at+jwt"
+            }
             Self::LogoutToken => "logout+jwt",
             _ => "JWT",
         }

@@ -1,16 +1,15 @@
 //! Which applications the person uses, and what they may see.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::{ClientView, Error};
-use keyraft_model::{Client, ClientUuid, Consent, ScopeId};
+use keyraft_model::{Client, ClientUuid, Consent, ScopeId, client_attribute, scope_attribute};
 use serde_json::{Map, Value, json};
 
-use super::{Call, MANAGES_CONSENT, READS_APPLICATIONS, READS_CONSENT, Refusal, Reply};
 use crate::account::ALL_KINDS;
+use super::{Call, MANAGES_CONSENT, READS_APPLICATIONS, READS_CONSENT, Refusal, Reply};
 
 /// `GET /applications`: those that he is signed in to, holds offline tokens of, or allowed something, and those
 /// that everybody is shown.
@@ -66,7 +65,7 @@ fn one(call: &Call, client: &Client, in_use: bool, offline: bool, consent: Optio
     if let Some(consent) = consent {
         shown.insert("consent".into(), described(call, consent));
     }
-    for name in ["logoUri", "policyUri", "tosUri"] {
+    for name in [client_attribute::LOGO_URI, client_attribute::POLICY_URI, client_attribute::TOS_URI] {
         optional(&mut shown, name, client.attribute(name).map(str::to_owned));
     }
     shown.into()
@@ -86,7 +85,7 @@ fn effective_url(call: &Call, client: &Client) -> Option<String> {
 
 fn described(call: &Call, consent: &Consent) -> Value {
     let scopes = call.bearer.realm.scopes_of(&consent.scopes).map(|scope| {
-        let text = scope.attribute("consent.screen.text").unwrap_or(&scope.name);
+        let text = scope.attribute(scope_attribute::CONSENT_SCREEN_TEXT).unwrap_or(&scope.name);
         let words = call.t.resolve(text);
         json!({ "id": scope.id.as_str(), "name": text, "displayText": words, "displayTest": words })
     });

@@ -1,5 +1,6 @@
 //! `secure-client-uris`: a client's URIs use https and have no wildcard.
 
+use keyraft_model::client_attribute;
 use url::Url;
 
 use super::{Executor, Row};
@@ -43,16 +44,19 @@ impl Executor for ClientUris {
             ("rootUrl", proposal.values("rootUrl")),
             ("adminUrl", proposal.values("adminUrl")),
             ("baseUrl", proposal.values("baseUrl")),
-            ("logoutUrl", attribute("backchannel.logout.url")),
+            ("logoutUrl", attribute(client_attribute::BACKCHANNEL_LOGOUT_URL)),
             ("redirectUris", redirect_uris),
             ("webOrigins", expanded(proposal.values("webOrigins"))),
-            ("jwksUri", attribute("jwks.url")),
-            ("requestUris", attribute("request.uris")),
-            ("cibaClientNotificationEndpoint", attribute("ciba.backchannel.client.notification.endpoint")),
-            ("postLogoutUris", expanded(attribute("post.logout.redirect.uris"))),
-            ("logoUri", attribute("logoUri")),
-            ("tosUri", attribute("tosUri")),
-            ("policyUri", attribute("policyUri")),
+            ("jwksUri", attribute(client_attribute::JWKS_URL)),
+            ("requestUris", attribute(client_attribute::REQUEST_URIS)),
+            (
+                "cibaClientNotificationEndpoint",
+                attribute(client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT),
+            ),
+            ("postLogoutUris", expanded(attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS))),
+            ("logoUri", attribute(client_attribute::LOGO_URI)),
+            ("tosUri", attribute(client_attribute::TOS_URI)),
+            ("policyUri", attribute(client_attribute::POLICY_URI)),
         ];
         for (name, uris) in fields {
             if !uris.iter().all(|uri| uri.is_empty() || is_secure(uri)) {

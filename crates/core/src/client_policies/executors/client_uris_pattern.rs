@@ -1,5 +1,7 @@
 //! `secure-client-uris-pattern`: a client's URIs match one of the allowed regular expressions.
 
+use keyraft_model::client_attribute;
+
 use super::{Executor, Row};
 use crate::{
     client_policies::{Violation, proposal::Proposal, violation::Verdict},
@@ -36,11 +38,14 @@ const FIELDS: [(&str, Location); 23] = [
     ("baseUrl", Location::Field),
     ("redirectUris", Location::Field),
     ("webOrigins", Location::Field),
-    ("jwksUri", Location::Attribute("jwks.url")),
-    ("requestUris", Location::MultivaluedAttribute("request.uris")),
-    ("backchannelLogoutUrl", Location::Attribute("backchannel.logout.url")),
-    ("postLogoutRedirectUris", Location::MultivaluedAttribute("post.logout.redirect.uris")),
-    ("cibaClientNotificationEndpoint", Location::Attribute("ciba.backchannel.client.notification.endpoint")),
+    ("jwksUri", Location::Attribute(client_attribute::JWKS_URL)),
+    ("requestUris", Location::MultivaluedAttribute(client_attribute::REQUEST_URIS)),
+    ("backchannelLogoutUrl", Location::Attribute(client_attribute::BACKCHANNEL_LOGOUT_URL)),
+    ("postLogoutRedirectUris", Location::MultivaluedAttribute(client_attribute::POST_LOGOUT_REDIRECT_URIS)),
+    (
+        "cibaClientNotificationEndpoint",
+        Location::Attribute(client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT),
+    ),
     ("logoUri", Location::SameAttribute),
     ("policyUri", Location::SameAttribute),
     ("tosUri", Location::SameAttribute),

@@ -1,5 +1,7 @@
 //! `dpop-bind-enforcer`: tokens are bound to a key of the client (RFC 9449).
 
+use keyraft_model::client_attribute;
+
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::{
     client_policies::{
@@ -12,7 +14,7 @@ use crate::{
 
 const BINDS_CODE: &str = "enforce-authorization-code-binding-to-dpop";
 const BINDS_REFRESH_ONLY: &str = "allow-only-refresh-token-binding";
-const ATTRIBUTE: &str = "dpop.bound.access.tokens";
+const ATTRIBUTE: &str = client_attribute::DPOP_BOUND_ACCESS_TOKENS;
 const MISSING: &str = "DPoP proof is missing";
 
 pub(super) const PROVIDER: Row = Row {

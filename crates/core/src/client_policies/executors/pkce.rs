@@ -1,5 +1,7 @@
 //! `pkce-enforcer`: authorization codes are protected by PKCE with S256 (RFC 7636).
 
+use keyraft_model::client_attribute;
+
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::{
     client_policies::{
@@ -27,7 +29,11 @@ struct Pkce {
 
 impl Executor for Pkce {
     fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
-        let is_on = proposal.ensure_attribute("pkce.code.challenge.method", "S256", self.auto_configure);
+        let is_on = proposal.ensure_attribute(
+            client_attribute::PKCE_CODE_CHALLENGE_METHOD,
+            "S256",
+            self.auto_configure,
+        );
         require(is_on, "invalid_client_metadata", "Invalid client metadata: code_challenge_method")
     }
 

@@ -1,5 +1,7 @@
 //! `secure-response-type`: the authorization response is signed, by an ID token or as a JWT (FAPI 1.0 Advanced).
 
+use keyraft_model::client_attribute;
+
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::{
     client_policies::{
@@ -31,7 +33,11 @@ struct SignedResponse {
 impl Executor for SignedResponse {
     fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
         require(
-            proposal.ensure_attribute("id.token.as.detached.signature", "true", self.auto_configure),
+            proposal.ensure_attribute(
+                client_attribute::ID_TOKEN_AS_DETACHED_SIGNATURE,
+                "true",
+                self.auto_configure,
+            ),
             "invalid_client_metadata",
             "Invalid client metadata: ID Token as detached signature in disabled",
         )

@@ -1,5 +1,7 @@
 //! `secure-logout`: forbids front-channel logout.
 
+use keyraft_model::client_attribute;
+
 use super::{Executor, Row};
 use crate::{
     client_policies::{
@@ -36,7 +38,9 @@ impl SecureLogout {
 
 impl Executor for SecureLogout {
     fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
-        let has_url = proposal.attribute("frontchannel.logout.url").is_some_and(|url| !url.trim().is_empty());
+        let has_url = proposal
+            .attribute(client_attribute::FRONTCHANNEL_LOGOUT_URL)
+            .is_some_and(|url| !url.trim().is_empty());
         self.check(has_url || proposal.flag("frontchannelLogout") == Some(true))
     }
 

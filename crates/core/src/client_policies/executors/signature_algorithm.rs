@@ -1,5 +1,7 @@
 //! Executors that restrict a client's signature algorithms to those that FAPI allows, and fill in a default.
 
+use keyraft_model::client_attribute;
+
 use super::{Executor, FAPI_ALGORITHMS, Row};
 use crate::{
     client_policies::{
@@ -20,12 +22,12 @@ pub(super) const TOKENS: Row = Row {
         Ok(Box::new(SignatureAlgorithm {
             default: default_algorithm(config)?,
             attributes: &[
-                "user.info.response.signature.alg",
-                "request.object.signature.alg",
-                "id.token.signed.response.alg",
-                "token.endpoint.auth.signing.alg",
+                client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG,
+                client_attribute::REQUEST_OBJECT_SIGNATURE_ALG,
+                client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG,
+                client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG,
             ],
-            admin_attribute: Some("access.token.signed.response.alg"),
+            admin_attribute: Some(client_attribute::ACCESS_TOKEN_SIGNED_RESPONSE_ALG),
         }))
     },
 };
@@ -37,7 +39,7 @@ pub(super) const CIBA_REQUESTS: Row = Row {
     build: |config| {
         Ok(Box::new(SignatureAlgorithm {
             default: default_algorithm(config)?,
-            attributes: &["ciba.backchannel.auth.request.signing.alg"],
+            attributes: &[client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG],
             admin_attribute: None,
         }))
     },

@@ -1,6 +1,8 @@
 //! Executors that need mutual TLS, SAML, CIBA or an Open Banking intent service. Each refuses by name where it would
 //! have acted.
 
+use keyraft_model::client_attribute;
+
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::{
     client_policies::{
@@ -105,7 +107,7 @@ impl Executor for HolderOfKey {
     fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
         require(
             proposal.ensure_attribute(
-                "tls.client.certificate.bound.access.tokens",
+                client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS,
                 "true",
                 self.auto_configure,
             ),

@@ -1,24 +1,16 @@
 //! The adjustments that Keycloak makes to every imported realm, whatever its version. None changes behaviour.
 
-use keyraft_model::action_id;
+use keyraft_model::{action_id, client_attribute};
 use serde_json::{Value, json};
 
-use crate::{
-    contents::{
-        self,
-        clients::{self, ADMIN_CONSOLE},
-        edit::{self, each, list, object},
-        flows,
-    },
-    image::Representation,
-};
+use crate::{contents::{self, clients::{self, ADMIN_CONSOLE}, edit::{self, each, list, object}, flows}, image::Representation};
 
 const REDIRECTOR: &str = "identity-provider-redirector";
 
 /// Completes the representation's own clients, mappers and browser flow.
 pub(super) fn before_completion(given: &mut Representation) {
     for client in each(given, "clients") {
-        object(client, "attributes").entry("post.logout.redirect.uris").or_insert(json!("+"));
+        object(client, "attributes").entry(client_attribute::POST_LOGOUT_REDIRECT_URIS).or_insert(json!("+"));
     }
     for owners in ["clients", "clientScopes"] {
         each(given, owners).flat_map(|owner| each(owner, "protocolMappers")).for_each(mapper);

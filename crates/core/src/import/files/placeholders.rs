@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use keyraft_model::{AuthenticatorConfig, Client, Component};
+use keyraft_model::{AuthenticatorConfig, Client, Component, client_attribute};
 
 use crate::json::file::{Step, placeholder_len};
 
@@ -37,7 +37,7 @@ const LABELS: [&str; 9] = [
     "displayHeader",
     "displayDescription",
     "consentText",
-    "consent.screen.text",
+    client_attribute::CONSENT_SCREEN_TEXT,
     "kc.user.profile.config",
 ];
 

@@ -2,6 +2,7 @@
 
 use anyhow::Context as _;
 use http::{Method, StatusCode};
+use keyraft_model::client_attribute;
 use serde_json::{Value, json};
 
 use super::{
@@ -44,8 +45,11 @@ const NOT_COMPARED: [&str; 6] = [
 ];
 
 /// Attributes that the server maintains.
-const SERVER_ATTRIBUTES: [&str; 3] =
-    ["client.secret.creation.time", "client.secret.expiration.time", "realm_client"];
+const SERVER_ATTRIBUTES: [&str; 3] = [
+    client_attribute::SECRET_CREATION_TIME,
+    client_attribute::SECRET_EXPIRATION_TIME,
+    client_attribute::REALM_CLIENT,
+];
 
 /// Whether the server creates a client with every realm.
 pub(super) fn is_built_in(pass: &Pass<'_>, client_id: &str) -> bool {

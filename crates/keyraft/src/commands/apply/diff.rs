@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use keyraft_core::realms::MASKED;
+use keyraft_model::client_attribute;
 use serde_json::{Map, Value};
 
 /// Fields that hold no secret despite their names.
@@ -10,7 +11,7 @@ const HARMLESS: [&str; 5] = [
     "passwordPolicy",
     "resetPasswordAllowed",
     "resetCredentialsFlow",
-    "client.secret.creation.time",
+    client_attribute::SECRET_CREATION_TIME,
     "credentialType",
 ];
 

@@ -1,5 +1,6 @@
 //! Migrations of the built-in clients and their roles, and of SAML clients.
 
+use keyraft_model::client_attribute;
 use serde_json::Value;
 
 use crate::{
@@ -11,7 +12,7 @@ use crate::{
     image::Representation,
 };
 
-const LIGHTWEIGHT_TOKENS: &str = "client.use.lightweight.access.token.enabled";
+const LIGHTWEIGHT_TOKENS: &str = client_attribute::LIGHTWEIGHT_ACCESS_TOKEN_ENABLED;
 
 /// The algorithms that Keycloak used for encrypted assertions before a client could choose.
 const SAML_ENCRYPTION: [(&str, &str); 3] = [
@@ -53,7 +54,7 @@ pub(super) fn account_console(realm: &mut Representation) -> bool {
     }
     for id in [ADMIN_CONSOLE, ACCOUNT_CONSOLE] {
         changed |= clients::find(realm, id).is_some_and(|client| {
-            edit::set(object(client, "attributes"), "pkce.code.challenge.method", "S256")
+            edit::set(object(client, "attributes"), client_attribute::PKCE_CODE_CHALLENGE_METHOD, "S256")
         });
     }
     changed
