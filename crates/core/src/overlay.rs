@@ -1,6 +1,6 @@
 //! Laying a representation over what is stored: members that came replace, members that did not are kept.
 
-use keyraft_model::{Attributes, MultiAttributes, Rest};
+use keyraft_model::{MultiAttributes, Rest};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
@@ -50,30 +50,6 @@ pub(crate) fn texts(given: &Rest, name: &str) -> Option<Vec<String>> {
 /// Objects in the list of that name.
 pub(crate) fn objects<'a>(given: &'a Rest, name: &str) -> impl Iterator<Item = &'a Rest> + use<'a> {
     given.get(name).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_object)
-}
-
-/// Merges a map of attributes: empty text and null remove a name.
-pub(crate) fn merge_attributes(attributes: &mut Attributes, given: &Rest) {
-    for (name, value) in given {
-        match value.as_str().filter(|text| !text.is_empty()) {
-            Some(text) => {
-                attributes.insert(name.clone(), text.to_owned());
-            }
-            None => {
-                attributes.shift_remove(name);
-            }
-        }
-    }
-}
-
-/// Merges a map of attributes: null removes a name, empty text is a value.
-pub(crate) fn merge_texts(attributes: &mut Attributes, given: &Rest) {
-    for (name, value) in given {
-        match value.as_str() {
-            Some(text) => drop(attributes.insert(name.clone(), text.to_owned())),
-            None => drop(attributes.shift_remove(name)),
-        }
-    }
 }
 
 /// The map of lists of that name; `None` when it is not there. A name without values is none.

@@ -61,6 +61,7 @@ impl Refusal {
             | keyraft_core::Error::Conflict { .. }
             | keyraft_core::Error::Password(_)
             | keyraft_core::Error::Profile(_)
+            | keyraft_core::Error::ClientPolicy(_)
             | keyraft_core::Error::CodeUsed
             | keyraft_core::Error::Denied(_)
             | keyraft_core::Error::Invalid { .. }

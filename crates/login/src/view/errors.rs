@@ -117,6 +117,7 @@ fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -> Response 
         Error::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, "tryAgainLater"),
         Error::NotFound(_)
         | Error::Conflict { .. }
+        | Error::ClientPolicy(_)
         | Error::CodeUsed
         | Error::Denied(_)
         | Error::Invalid { .. }
