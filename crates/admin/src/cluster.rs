@@ -1,6 +1,5 @@
 //! `GET /admin/cluster`: how the nodes are that keep the sessions. Not of Keycloak.
 
-use keyraft_core::actor::{MASTER, Permission};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply};
@@ -8,11 +7,8 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// `GET /admin/cluster`: for those who govern the realm `master`, and with it the server: names and addresses of nodes
 /// are nobody else's business.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    if cx.principal.realm.realm.realm != MASTER || !cx.actor.has(Permission::RealmAdmin) {
-        return Err(Error::forbidden());
-    }
+    let status = cx.core.cluster_status(&cx.actor, &cx.realm).await?;
     let alone = || json!({"summary": "This node is alone. You can lose 0.", "canLose": 0, "nodes": []});
-    let status = cx.core.cluster.status().await;
     let document = status.map(|status| serde_json::to_value(status).unwrap_or(Value::Null));
     Ok(Reply::Json(document.unwrap_or_else(alone)))
 }

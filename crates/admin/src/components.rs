@@ -1,13 +1,16 @@
 //! `components`: configured providers of a realm, keys among them.
 
-use keyraft_core::{Error as CoreError, components, realms::MASKED};
+use keyraft_core::{
+    Error as CoreError,
+    components::{self, ComponentInput},
+};
 use keyraft_model::{Component, ComponentId};
 use serde_json::{Value, json};
 
 use crate::{
     context::Context,
     error::Error,
-    json::{self, Fault, Object},
+    json::{Fault, Object},
     reply::Reply,
     representation::plain,
 };
@@ -41,8 +44,8 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 }
 
 /// The body; without one Keycloak falls over.
-fn given(cx: &Context) -> Result<Object, Error> {
-    match cx.object("ComponentRepresentation") {
+fn given(cx: &Context) -> Result<ComponentInput, Error> {
+    match cx.input() {
         Err(Error::Body(Fault::Empty)) => Err(Error::confused()),
         read => read,
     }
@@ -51,7 +54,7 @@ fn given(cx: &Context) -> Result<Object, Error> {
 /// `POST components`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let given = given(&cx)?;
-    let component = cx.core.create_component(&cx.realm, &given).await.map_err(refused)?;
+    let component = cx.core.create_component(&cx.actor, &cx.realm, &given).await.map_err(refused)?;
     Ok(cx.created(component.id.as_str()))
 }
 
@@ -59,17 +62,17 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let id: ComponentId = found(&cx)?.id.clone();
     let given = given(&cx)?;
-    if ["providerId", "providerType"].iter().any(|name| json::text(&given, name).is_none()) {
+    if given.provider_id.is_none() || given.provider_type.is_none() {
         return Err(Error::confused());
     }
-    cx.core.update_component(&cx.realm, &id, &given).await.map_err(refused)?;
+    cx.core.update_component(&cx.actor, &cx.realm, &id, &given).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE components/{id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let id = found(&cx)?.id.clone();
-    cx.core.delete_component(&cx.realm, &id).await?;
+    cx.core.delete_component(&cx.actor, &cx.realm, &id).await?;
     Ok(Reply::Nothing)
 }
 
@@ -109,16 +112,5 @@ pub(crate) fn property(property: &Object) -> Value {
 
 /// A component as others see it: what it is configured with, never what is secret of it.
 pub(crate) fn shown(component: &Component) -> Value {
-    let mut component = component.clone();
-    let provider = components::provider(&component.provider_type, &component.provider_id);
-    if let Some(provider) = provider.filter(|provider| !provider.properties.is_empty()) {
-        let kind = &component.provider_type;
-        component.config.retain(|name, _| components::takes(kind, provider, name));
-    }
-    for (name, values) in &mut component.config {
-        if Component::is_secret_member(name) || provider.is_some_and(|provider| provider.is_secret(name)) {
-            *values = vec![MASKED.to_owned()];
-        }
-    }
-    plain(&component).into()
+    plain(&components::masked(component)).into()
 }

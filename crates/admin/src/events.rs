@@ -1,56 +1,33 @@
 //! `events`, `admin-events`, and what a realm records of either.
 
-use keyraft_core::events::{AdminFilter, Filter, LONGEST_PAGE, usual_kinds};
-use keyraft_model::Rest;
+use keyraft_core::{
+    Error as CoreError,
+    events::{AdminFilter, Filter, LONGEST_PAGE},
+};
+use keyraft_model::{EventType, Operation, ResourceType};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, query::Query, reply::Reply, representation};
 
-pub(crate) mod kinds;
-
-/// Listeners that a realm may name: Keycloak's own two.
-pub(crate) const LISTENERS: [&str; 2] = ["jboss-logging", "email"];
-
 /// `GET events/config`.
 pub(crate) async fn config(cx: Context) -> Result<Reply, Error> {
-    let realm = &cx.realm.realm;
-    let set = |name: &str| realm.rest.get(name).and_then(Value::as_bool).unwrap_or(false);
-    let named =
-        realm.rest.get("enabledEventTypes").and_then(Value::as_array).filter(|types| !types.is_empty());
-    let types = named.cloned().unwrap_or_else(|| usual_kinds().map(Value::from).collect());
-    let mut shown = json!({"eventsEnabled": realm.events_enabled});
-    if let Some(expiration) =
-        realm.rest.get("eventsExpiration").filter(|value| value.as_i64().unwrap_or(0) != 0)
-    {
-        shown["eventsExpiration"] = expiration.clone();
-    }
-    shown["eventsListeners"] = json!(realm.events_listeners);
-    shown["enabledEventTypes"] = types.into();
-    shown["adminEventsEnabled"] = set("adminEventsEnabled").into();
-    shown["adminEventsDetailsEnabled"] = set("adminEventsDetailsEnabled").into();
-    Ok(Reply::Json(shown))
+    Ok(Reply::Json(json!(cx.realm.realm.event_settings())))
 }
 
-/// `PUT events/config`. Events are off, and kept for ever, unless the body says otherwise, as in Keycloak.
+/// `PUT events/config`.
 pub(crate) async fn set_config(cx: Context) -> Result<Reply, Error> {
-    let given = cx.object("RealmEventsConfigRepresentation")?;
-    let listeners = given.get("eventsListeners").and_then(Value::as_array);
-    let is_known = |name: &Value| name.as_str().is_some_and(|name| LISTENERS.contains(&name));
-    if !listeners.into_iter().flatten().all(is_known) {
-        return Err(Error::plain("Unknown event listener"));
-    }
-    let mut changed: Rest = given;
-    for (name, absent) in [("eventsEnabled", json!(false)), ("eventsExpiration", json!(0))] {
-        changed.entry(name).or_insert(absent);
-    }
-    cx.core.update_realm(&cx.realm, &changed, &cx.actor).await?;
+    let input = cx.input()?;
+    cx.core.update_event_settings(&cx.actor, &cx.realm, &input).await.map_err(|error| match error {
+        CoreError::Invalid { field, rule } if field == "eventsListeners" => Error::plain(rule),
+        other => other.into(),
+    })?;
     Ok(Reply::Nothing)
 }
 
 /// `GET events`: the newest first, 100 at most where no number is asked for.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(LONGEST_PAGE))?;
-    let named = words(&cx.query, "type", kinds::is_event)?;
+    let named = words(&cx.query, "type", EventType::from_name)?;
     let (from, to) = dates(&cx.query)?;
     let text = |name: &str| cx.query.get(name).unwrap_or_default().to_owned();
     let filter = Filter {
@@ -63,7 +40,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         ..Filter::default()
     };
     let max = page.max.unwrap_or(usize::MAX);
-    let found = cx.core.list_events(&cx.realm.realm.id, filter, &named, page.first, max).await?;
+    let found = cx.core.list_events(&cx.actor, &cx.realm, filter, &named, (page.first, max)).await?;
     Ok(Reply::Json(found.iter().map(shown).collect()))
 }
 
@@ -79,7 +56,7 @@ fn shown(stored: &keyraft_core::events::Stored) -> Value {
 
 /// `DELETE events`.
 pub(crate) async fn clear(cx: Context) -> Result<Reply, Error> {
-    cx.core.clear_events(&cx.realm.realm.id).await?;
+    cx.core.clear_events(&cx.actor, &cx.realm).await?;
     Ok(Reply::Nothing)
 }
 
@@ -89,8 +66,8 @@ pub(crate) async fn list_admin(cx: Context) -> Result<Reply, Error> {
     let (from, to) = dates(&cx.query)?;
     let text = |name: &str| cx.query.get(name).unwrap_or_default().to_owned();
     let filter = AdminFilter {
-        operations: words(&cx.query, "operationTypes", kinds::is_operation)?,
-        resources: words(&cx.query, "resourceTypes", kinds::is_resource)?,
+        operations: words(&cx.query, "operationTypes", Operation::from_name)?,
+        resources: words(&cx.query, "resourceTypes", ResourceType::from_name)?,
         path: text("resourcePath"),
         realm: text("authRealm"),
         client: text("authClient"),
@@ -101,23 +78,26 @@ pub(crate) async fn list_admin(cx: Context) -> Result<Reply, Error> {
         ascending: ascending(&cx.query)?,
     };
     let max = page.max.unwrap_or(usize::MAX);
-    let found = cx.core.list_admin_events(&cx.realm.realm.id, &filter, page.first, max).await?;
+    let found = cx.core.list_admin_events(&cx.actor, &cx.realm, &filter, (page.first, max)).await?;
     Ok(Reply::Json(found.iter().map(|event| Value::from(representation::plain(event))).collect()))
 }
 
 /// `DELETE admin-events`.
 pub(crate) async fn clear_admin(cx: Context) -> Result<Reply, Error> {
-    cx.core.clear_admin_events(&cx.realm.realm.id).await?;
+    cx.core.clear_admin_events(&cx.actor, &cx.realm).await?;
     Ok(Reply::Nothing)
 }
 
-/// Words of a parameter that may come several times.
+/// Parses the values of a repeatable query parameter.
 ///
 /// # Errors
-/// 500 for one that is none, which is Keycloak's answer.
-fn words(query: &Query, name: &str, is_known: fn(&str) -> bool) -> Result<Vec<String>, Error> {
-    let words: Vec<String> = query.all(name).filter(|word| !word.is_empty()).map(str::to_owned).collect();
-    if words.iter().all(|word| is_known(word)) { Ok(words) } else { Err(Error::confused()) }
+/// 500 for an unknown value, as in Keycloak.
+fn words<T>(query: &Query, name: &str, parse: fn(&str) -> Option<T>) -> Result<Vec<T>, Error> {
+    query
+        .all(name)
+        .filter(|word| !word.is_empty())
+        .map(|word| parse(word).ok_or_else(Error::confused))
+        .collect()
 }
 
 fn ascending(query: &Query) -> Result<bool, Error> {

@@ -5,21 +5,18 @@ mod mappers;
 
 pub(crate) use configs::{import, upload_certificate};
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, brokers};
-use keyraft_model::Rest;
+use keyraft_core::{
+    Error as CoreError,
+    brokers::{self, IdentityProviderInput},
+};
+use keyraft_model::IdentityProvider;
 pub(crate) use mappers::{
     create as create_mapper, delete as delete_mapper, list as list_mappers, read as read_mapper,
     types as mapper_types, update as update_mapper,
 };
 use serde_json::{Value, json};
 
-use crate::{
-    components,
-    context::Context,
-    error::Error,
-    json::{Fault, Object},
-    reply::Reply,
-};
+use crate::{components, context::Context, error::Error, json::Fault, reply::Reply};
 
 /// What a provider can be used for, in filters.
 const TYPES: [&str; 6] = [
@@ -35,7 +32,7 @@ const TYPES: [&str; 6] = [
 const CAPABILITIES: [&str; 1] = ["USER_LINKING"];
 
 /// The provider that the path names by alias or `internalId`.
-fn found(cx: &Context) -> Result<&Rest, Error> {
+fn found(cx: &Context) -> Result<IdentityProvider, Error> {
     brokers::find_by_alias_or_id(&cx.realm.realm, cx.parameter("alias")).ok_or_else(Error::no_path)
 }
 
@@ -50,18 +47,18 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let (of_type, can) = (known("type", &TYPES)?, known("capability", &CAPABILITIES)?);
     let search = cx.query.filled("search").map(str::trim).map(str::to_lowercase);
     let realm_only = cx.query.flag("realmOnly") == Some(true);
-    let fits = |broker: &&Rest| {
-        search.as_ref().is_none_or(|search| is_named(brokers::alias(broker), search))
+    let fits = |broker: &IdentityProvider| {
+        search.as_ref().is_none_or(|search| is_named(&broker.alias, search))
             && of_type.as_deref().is_none_or(|wanted| is_of(broker, wanted))
             && (can.is_none() || is_of(broker, "USER_AUTHENTICATION"))
-            && !(realm_only && broker.get("organizationId").is_some_and(Value::is_string))
+            && !(realm_only && broker.organization_id.is_some())
     };
     let found = page.of(brokers::all(&cx.realm.realm).into_iter().filter(fits));
-    Ok(Reply::Json(found.into_iter().map(|broker| Value::from(brokers::shown(broker, brief))).collect()))
+    Ok(Reply::Json(found.iter().map(|broker| Value::from(brokers::shown(broker, brief))).collect()))
 }
 
 /// Whether a provider can be used so; one that says nothing is for people who sign in.
-fn is_of(broker: &Rest, wanted: &str) -> bool {
+fn is_of(broker: &IdentityProvider, wanted: &str) -> bool {
     let types = brokers::types(broker);
     wanted == "ANY"
         || types.iter().any(|own| own == wanted)
@@ -84,8 +81,8 @@ fn is_named(alias: &str, search: &str) -> bool {
 }
 
 /// The body; without one Keycloak falls over.
-fn given(cx: &Context) -> Result<Object, Error> {
-    match cx.object("IdentityProviderRepresentation") {
+fn given(cx: &Context) -> Result<IdentityProviderInput, Error> {
+    match cx.input() {
         Err(Error::Body(Fault::Empty)) => Err(Error::confused()),
         read => read,
     }
@@ -105,32 +102,32 @@ fn refused(error: CoreError) -> Error {
 /// `POST instances`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let given = given(&cx)?;
-    cx.core.create_broker(&cx.realm, &given).await.map_err(refused)?;
-    Ok(cx.created(brokers::alias(&given)))
+    cx.core.create_broker(&cx.actor, &cx.realm, &given).await.map_err(refused)?;
+    Ok(cx.created(given.alias.as_deref().unwrap_or_default()))
 }
 
 /// `GET instances/{alias}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(brokers::shown(found(&cx)?, false).into()))
+    Ok(Reply::Json(brokers::shown(&found(&cx)?, false).into()))
 }
 
 /// `PUT instances/{alias}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let alias = brokers::alias(found(&cx)?);
+    let alias = found(&cx)?.alias;
     let given = given(&cx)?;
-    cx.core.update_broker(&cx.realm, alias, &given).await.map_err(refused)?;
+    cx.core.update_broker(&cx.actor, &cx.realm, &alias, &given).await.map_err(refused)?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE instances/{alias}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    cx.core.delete_broker(&cx.realm, brokers::alias(found(&cx)?)).await?;
+    cx.core.delete_broker(&cx.actor, &cx.realm, &found(&cx)?.alias).await?;
     Ok(Reply::Nothing)
 }
 
 /// `GET instances/{alias}/export`: only SAML has something to give out, and that is not built.
 pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
-    if brokers::kind(found(&cx)?) == "saml" {
+    if found(&cx)?.provider_id == "saml" {
         let what = "SAML is not part of this release".to_owned();
         return Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what));
     }
@@ -139,7 +136,7 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
 
 /// `GET instances/{alias}/reload-keys`: none are kept, so none are read anew.
 pub(crate) async fn reload_keys(cx: Context) -> Result<Reply, Error> {
-    match brokers::kind(found(&cx)?) {
+    match found(&cx)?.provider_id.as_str() {
         "oidc" | "keycloak-oidc" | "saml" | "jwt-authorization-grant" | "kubernetes" => {
             Ok(Reply::Json(json!(false)))
         }

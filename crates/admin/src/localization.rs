@@ -1,8 +1,8 @@
 //! `localization`: a realm's own texts.
 
-use keyraft_core::{Error as CoreError, localization};
-use keyraft_model::Rest;
-use serde_json::{Value, json};
+use keyraft_core::{Error as CoreError, input::AttributesInput};
+use keyraft_model::Attributes;
+use serde_json::json;
 
 use crate::{
     context::Context,
@@ -14,19 +14,19 @@ use crate::{
 
 /// `GET localization`.
 pub(crate) async fn locales(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(json!(localization::locales(&cx.realm.realm))))
+    Ok(Reply::Json(json!(cx.realm.realm.localized_locales())))
 }
 
 /// `GET localization/{locale}`; with `useRealmDefaultLocaleFallback` over those of the realm's default locale.
 pub(crate) async fn texts(cx: Context) -> Result<Reply, Error> {
     let realm = &cx.realm.realm;
-    let mut texts = Rest::new();
+    let mut texts = Attributes::default();
     if cx.query.flag("useRealmDefaultLocaleFallback") == Some(true) {
         let default = realm.default_locale.as_deref().unwrap_or_default();
-        texts.extend(localization::texts(realm, default).cloned().unwrap_or_default());
+        texts.extend(realm.localization_texts(default).unwrap_or_default());
     }
-    texts.extend(localization::texts(realm, cx.parameter("locale")).cloned().unwrap_or_default());
-    Ok(Reply::Json(texts.into()))
+    texts.extend(realm.localization_texts(cx.parameter("locale")).unwrap_or_default());
+    Ok(Reply::Json(json!(texts)))
 }
 
 /// `POST localization/{locale}`: an object of texts, or a form whose `file` holds one.
@@ -41,7 +41,10 @@ pub(crate) async fn put_all(cx: Context) -> Result<Reply, Error> {
             read => read?,
         },
     };
-    cx.core.put_texts(&cx.realm, cx.parameter("locale"), &given).await.map_err(too_long)?;
+    let input = AttributesInput(
+        given.into_iter().map(|(key, text)| (key, text.as_str().map(str::to_owned))).collect(),
+    );
+    cx.core.put_texts(&cx.actor, &cx.realm, cx.parameter("locale"), &input).await.map_err(too_long)?;
     Ok(Reply::Nothing)
 }
 
@@ -49,7 +52,7 @@ pub(crate) async fn put_all(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn remove_all(cx: Context) -> Result<Reply, Error> {
     let locale = cx.parameter("locale");
     let gone = || Error::not_found(&format!("No localization texts for locale {locale} found."));
-    cx.core.remove_texts(&cx.realm, locale).await.map_err(|error| match error {
+    cx.core.remove_texts(&cx.actor, &cx.realm, locale).await.map_err(|error| match error {
         CoreError::NotFound("locale") => gone(),
         other => other.into(),
     })?;
@@ -62,24 +65,24 @@ fn no_text() -> Error {
 
 /// `GET localization/{locale}/{key}`: the text itself.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let texts = localization::texts(&cx.realm.realm, cx.parameter("locale"));
-    let text = texts.and_then(|texts| texts.get(cx.parameter("key"))).and_then(Value::as_str);
-    Ok(Reply::Text(text.ok_or_else(no_text)?.to_owned()))
+    let texts = cx.realm.realm.localization_texts(cx.parameter("locale"));
+    let text = texts.and_then(|mut texts| texts.swap_remove(cx.parameter("key")));
+    Ok(Reply::Text(text.ok_or_else(no_text)?))
 }
 
 /// `PUT localization/{locale}/{key}`: the body is the text itself.
 pub(crate) async fn put(cx: Context) -> Result<Reply, Error> {
     cx.takes("text/plain")?;
     let text = std::str::from_utf8(&cx.body).map_err(|_| Error::plain("The text is not UTF-8"))?;
-    let given: Rest = [(cx.parameter("key").to_owned(), json!(text))].into_iter().collect();
-    cx.core.put_texts(&cx.realm, cx.parameter("locale"), &given).await.map_err(too_long)?;
+    let input = AttributesInput([(cx.parameter("key").to_owned(), Some(text.to_owned()))].into());
+    cx.core.put_texts(&cx.actor, &cx.realm, cx.parameter("locale"), &input).await.map_err(too_long)?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE localization/{locale}/{key}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let (locale, name) = (cx.parameter("locale"), cx.parameter("key"));
-    cx.core.remove_text(&cx.realm, locale, name).await.map_err(|error| match error {
+    cx.core.remove_text(&cx.actor, &cx.realm, locale, name).await.map_err(|error| match error {
         CoreError::NotFound("localization text") => no_text(),
         other => other.into(),
     })?;

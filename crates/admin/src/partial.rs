@@ -3,9 +3,8 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    actor::Permission,
-    export::{self, Options, Secrets},
-    import::partial::{Action, Done, IfExists},
+    export::PartialExport,
+    import::partial::{Action, Done, IfExists, PartialImport},
 };
 use serde_json::{Value, json};
 
@@ -19,14 +18,14 @@ use crate::{
 /// `POST partial-export`: the realm without users, secrets masked.
 pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
     let is_on = |name: &str| cx.query.flag(name) == Some(true);
-    let (clients, roles_and_groups) = (is_on("exportClients"), is_on("exportGroupsAndRoles"));
-    if clients {
-        cx.require(Permission::ViewClients)?;
-    }
-    let options = Options { users: false, clients, roles_and_groups, secrets: Secrets::Masked };
-    let image = export::read_without_users(&cx.core.store, &cx.realm.realm.realm).await?;
-    let image = image.ok_or_else(|| Error::not_found("Realm not found."))?;
-    Ok(Reply::PlainJson(export::representation(&image, options)?.into()))
+    let parts =
+        PartialExport { clients: is_on("exportClients"), roles_and_groups: is_on("exportGroupsAndRoles") };
+    let exported =
+        cx.core.export_partially(&cx.actor, &cx.realm, parts).await.map_err(|error| match error {
+            CoreError::NotFound("realm") => Error::not_found("Realm not found."),
+            other => other.into(),
+        })?;
+    Ok(Reply::PlainJson(exported.into()))
 }
 
 /// `POST partialImport`.
@@ -38,7 +37,7 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
         Some("OVERWRITE") => IfExists::Overwrite,
         Some(_) => return Err(unreadable("unknown_error")),
     };
-    let imported = cx.core.import_partially(&cx.realm, &given, if_exists, &cx.actor).await;
+    let imported = cx.core.import_partially(&cx.actor, &cx.realm, &PartialImport(given), if_exists).await;
     let done = imported.map_err(refused)?;
     let count = |action: Action| done.iter().filter(|done| done.action == action).count();
     Ok(Reply::Json(json!({

@@ -4,7 +4,8 @@ mod list;
 
 use keyraft_core::{
     Error as CoreError,
-    actor::{MASTER, Permission},
+    actor::Permission,
+    realms::{Cache, RealmDocument, RealmPatch},
 };
 use keyraft_model::action_id;
 use serde_json::Value;
@@ -14,14 +15,14 @@ use crate::{context::Context, error::Error, json, nulls, reply::Reply, represent
 
 /// `POST /admin/realms`: a body that does not read has one sentence, whatever is wrong with it.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    if cx.principal.realm.realm.realm != MASTER || !cx.actor.may_create_realms() {
+    if !cx.actor.may_create_realms() {
         return Err(Error::forbidden());
     }
     cx.takes("application/json")?;
     let mut given = json::object(&cx.body, "RealmRepresentation")
         .map_err(|_| Error::message("unable to read contents from stream"))?;
     nulls::strip(&mut given);
-    let name = cx.core.create_realm(given, &cx.principal).await.map_err(|error| match error {
+    let name = cx.core.create_realm(&cx.actor, RealmDocument(given)).await.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
         CoreError::Invalid { rule, .. } => Error::message(rule),
         other => other.into(),
@@ -41,27 +42,45 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT ~`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let given = cx.object("RealmRepresentation")?;
-    cx.core.update_realm(&cx.realm, &given, &cx.actor).await?;
+    let input = cx.input()?;
+    cx.core.update_realm(&cx.actor, &cx.realm, &input).await?;
     Ok(Reply::Nothing)
 }
 
 /// `PATCH ~`.
 pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
-    let patch = crate::patch::read(&cx, "RealmRepresentation")?;
-    cx.core.patch_realm(&cx.realm, &patch, &cx.actor).await?;
+    let patch = RealmPatch(crate::patch::read(&cx, "RealmRepresentation")?);
+    cx.core.patch_realm(&cx.actor, &cx.realm, &patch).await?;
     Ok(Reply::Nothing)
 }
 
 /// `DELETE ~`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    cx.core.delete_realm(&cx.realm).await?;
+    cx.core.delete_realm(&cx.actor, &cx.realm).await?;
     Ok(Reply::Nothing)
 }
 
-/// `POST clear-…-cache`: every node reads anew what it needs.
-pub(crate) async fn clear_caches(cx: Context) -> Result<Reply, Error> {
-    cx.core.read_anew(&cx.realm).await?;
+/// `POST clear-realm-cache`.
+pub(crate) async fn clear_realm_cache(cx: Context) -> Result<Reply, Error> {
+    cx.core.clear_cache(&cx.actor, &cx.realm, Cache::Realm).await?;
+    Ok(Reply::Nothing)
+}
+
+/// `POST clear-user-cache`.
+pub(crate) async fn clear_user_cache(cx: Context) -> Result<Reply, Error> {
+    cx.core.clear_cache(&cx.actor, &cx.realm, Cache::User).await?;
+    Ok(Reply::Nothing)
+}
+
+/// `POST clear-keys-cache`.
+pub(crate) async fn clear_keys_cache(cx: Context) -> Result<Reply, Error> {
+    cx.core.clear_cache(&cx.actor, &cx.realm, Cache::Keys).await?;
+    Ok(Reply::Nothing)
+}
+
+/// `POST clear-crl-cache`.
+pub(crate) async fn clear_crl_cache(cx: Context) -> Result<Reply, Error> {
+    cx.core.clear_cache(&cx.actor, &cx.realm, Cache::Crl).await?;
     Ok(Reply::Nothing)
 }
 

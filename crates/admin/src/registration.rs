@@ -12,6 +12,8 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
+use caller::Caller;
+use described::Moment;
 use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_core::{
     Error as CoreError,
@@ -19,7 +21,7 @@ use keyraft_core::{
     clients::{self, ClientInput},
     input::Input,
 };
-use keyraft_model::Rest;
+use keyraft_model::{EventType, Rest};
 use keyraft_oidc::{Oidc, asked::Asked, bearer, client_auth};
 use serde_json::{Value, json};
 
@@ -30,8 +32,6 @@ use crate::{
     json::{self as body, Fault},
     reply::Reply,
 };
-use caller::Caller;
-use described::Moment;
 
 /// The largest description.
 const MAX_BODY: usize = 256 * 1024;

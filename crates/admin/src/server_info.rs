@@ -5,9 +5,10 @@ mod providers;
 
 use keyraft_core::{actor::Permission, mappers::TYPES, policies::password};
 use keyraft_crypto::keys::Algorithm;
+use keyraft_model::{EventType, ResourceType};
 use serde_json::{Map, Value, json};
 
-use crate::{context::Context, error::Error, events::kinds, installation, reply::Reply};
+use crate::{context::Context, error::Error, installation, reply::Reply};
 
 /// The release of Keycloak whose API this one is.
 const SPEAKS: &str = "26.7.3";
@@ -48,8 +49,8 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
         "enums".to_owned(),
         json!({
             "operationType": ["ACTION", "CREATE", "DELETE", "UPDATE"],
-            "resourceType": kinds::resources().collect::<Vec<_>>(),
-            "eventType": kinds::events().collect::<Vec<_>>(),
+            "resourceType": ResourceType::ALL.iter().map(|kind| kind.as_str()).collect::<Vec<_>>(),
+            "eventType": EventType::ALL.iter().map(|kind| kind.as_str()).collect::<Vec<_>>(),
         }),
     );
     shown.insert("parameterizedScopeTypes".to_owned(), json!([]));

@@ -3,15 +3,15 @@
 mod roles;
 mod sessions;
 
-use keyraft_core::{actor::Permission, attempts};
+use keyraft_core::{attempts, events::LISTENERS};
 use keyraft_model::{Client, Flow};
 pub(crate) use roles::{available, delete, effective, mappings};
 use serde_json::{Value, json};
 pub(crate) use sessions::{all as sessions, of_client as client_sessions};
 
 use crate::{
-    authentication::required_actions::is_configurable, context::Context, error::Error, events::LISTENERS,
-    query::DEFAULT_MAX, reply::Reply, users,
+    authentication::required_actions::is_configurable, context::Context, error::Error, query::DEFAULT_MAX,
+    reply::Reply, users,
 };
 
 /// `GET info`: no directory brings a user profile of its own.
@@ -29,10 +29,9 @@ pub(crate) async fn realm_names(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let search = cx.query.filled("search").map(str::to_lowercase);
     let mut shown = Vec::new();
-    let permissions = cx.core.privileges(&cx.principal).await?;
-    for realm in cx.core.list_realm_summaries().await? {
+    for realm in cx.core.list_realms(&cx.actor).await?.into_iter().flatten() {
         let fits = search.as_ref().is_none_or(|search| realm.realm.to_lowercase().contains(search));
-        if fits && permissions.allows(&realm.id, Permission::AnyAdmin) {
+        if fits {
             let mut row = json!({"name": realm.realm});
             if let Some(title) = &realm.display_name {
                 row["displayName"] = json!(title);
@@ -71,17 +70,9 @@ fn used_by(cx: &Context, flow: &Flow, clients: &[Client]) -> Option<Value> {
     (!named.is_empty()).then(|| json!({"type": "SPECIFIC_CLIENTS", "values": named}))
 }
 
-fn brokers_of<'a>(cx: &'a Context, flow: &Flow) -> Vec<&'a str> {
-    let leads = |broker: &&keyraft_model::Rest| {
-        ["firstBrokerLoginFlowAlias", "postBrokerLoginFlowAlias"]
-            .iter()
-            .any(|name| broker.get(*name).and_then(Value::as_str) == Some(&flow.alias))
-    };
-    keyraft_core::brokers::all(&cx.realm.realm)
-        .into_iter()
-        .filter(leads)
-        .map(keyraft_core::brokers::alias)
-        .collect()
+fn brokers_of(cx: &Context, flow: &Flow) -> Vec<String> {
+    let all = keyraft_core::brokers::all(&cx.realm.realm).into_iter();
+    all.filter(|broker| broker.uses_flow(&flow.alias)).map(|broker| broker.alias).collect()
 }
 
 fn clients_of<'a>(flow: &Flow, clients: &'a [Client]) -> Vec<&'a str> {
@@ -98,7 +89,7 @@ pub(crate) async fn used(cx: Context) -> Result<Reply, Error> {
     let flow = flow.ok_or_else(Error::confused)?;
     let clients = cx.core.list_clients(&cx.realm, None, 0, None).await?;
     let names = match cx.parameter("type") {
-        "clients" => clients_of(flow, &clients),
+        "clients" => clients_of(flow, &clients).into_iter().map(str::to_owned).collect(),
         "idp" => brokers_of(&cx, flow),
         _ => return Err(Error::confused()),
     };

@@ -10,7 +10,7 @@ mod settings;
 
 use std::net::IpAddr;
 
-use keyraft_model::{Event, UserId};
+use keyraft_model::{Event, EventType, UserId};
 
 use self::{counters::Counter, settings::Limit};
 pub(crate) use self::{counters::Counters, logins::RecentFailures, settings::check_settings};
@@ -30,12 +30,12 @@ enum Action {
 
 impl Action {
     /// The event type of a refusal.
-    fn event(self) -> &'static str {
+    fn event(self) -> EventType {
         match self {
-            Self::Login => "LOGIN_ERROR",
-            Self::Registration => "REGISTER_ERROR",
-            Self::ResetMail => "SEND_RESET_PASSWORD_ERROR",
-            Self::VerificationMail => "SEND_VERIFY_EMAIL_ERROR",
+            Self::Login => EventType::LoginError,
+            Self::Registration => EventType::RegisterError,
+            Self::ResetMail => EventType::SendResetPasswordError,
+            Self::VerificationMail => EventType::SendVerifyEmailError,
         }
     }
 }
@@ -108,7 +108,7 @@ impl Core {
         let Some(limit) = Box::pin(self.count_all(&counters)).await? else { return Ok(true) };
         note_refusal(limit);
         self.events.emit(&Event {
-            kind: request.action.event().to_owned(),
+            kind: request.action.event().to_string(),
             realm_id: request.realm.realm.id.clone(),
             user_id: request.user.map(ToString::to_string),
             ip_address: Some(request.ip.to_string()),

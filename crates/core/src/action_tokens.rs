@@ -13,6 +13,7 @@ use keyraft_crypto::{digest, encoding, jose, keys::Algorithm, random};
 use keyraft_model::{
     Credential, DurationMs, Invitation, OrganizationId, Realm, UnixMs, User, UserId,
     action_id::UPDATE_PASSWORD, credential_type::PASSWORD,
+    realm_attribute::USER_ACTION_TOKEN_LIFESPAN_PREFIX,
 };
 use serde::{Deserialize, Serialize};
 
@@ -57,7 +58,7 @@ impl Purpose {
 
     /// How long a link of a user's own asking works: the realm's setting for this purpose, else for all.
     pub fn lifespan(self, realm: &Realm) -> DurationMs {
-        let own = realm.attribute(&format!("actionTokenGeneratedByUserLifespan.{}", self.name()));
+        let own = realm.attribute(&format!("{USER_ACTION_TOKEN_LIFESPAN_PREFIX}{}", self.name()));
         let secs = own.and_then(|secs| secs.parse().ok()).filter(|secs| *secs > 0);
         DurationMs::from_secs(secs.unwrap_or(realm.action_token_generated_by_user_lifespan))
     }

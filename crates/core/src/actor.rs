@@ -139,6 +139,11 @@ impl Actor {
         permission.allows(self.roles)
     }
 
+    /// Whether the actor has `permission` in any given realm, for operations that span realms.
+    pub(crate) fn has_in(&self, realm: &RealmId, permission: Permission) -> bool {
+        matches!(self.kind, Kind::System) || self.held.allows(realm, permission)
+    }
+
     /// Checks that the actor has `permission` for a resource of `realm`.
     ///
     /// # Errors

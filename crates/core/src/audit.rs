@@ -45,8 +45,11 @@ pub(crate) struct AuditSettings {
 
 impl AuditSettings {
     pub(crate) fn of(realm: &Realm) -> Self {
-        let is_on = |name| realm.rest.get(name).and_then(Value::as_bool) == Some(true);
-        Self { enabled: is_on("adminEventsEnabled"), with_representation: is_on("adminEventsDetailsEnabled") }
+        let settings = realm.event_settings();
+        Self {
+            enabled: settings.admin_events_enabled,
+            with_representation: settings.admin_events_details_enabled,
+        }
     }
 }
 

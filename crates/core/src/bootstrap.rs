@@ -4,9 +4,16 @@
 
 use keyraft_crypto::{Secret, password::Hasher, random};
 use keyraft_model::{Client, RoleId, ScopeId, UnixMs, User, client_attribute, text::lower, user_attribute};
-use keyraft_store::{Db, Error as StoreError, RealmParts, RolesOf, clients, credentials, realm_parts, role_lists, users};
+use keyraft_store::{
+    Db, Error as StoreError, RealmParts, RolesOf, clients, credentials, realm_parts, role_lists, users,
+};
 
-use crate::{Error, contents::{self, MASTER}, image::{ClientImage, RealmImage, UserImage}, import::{self, Progress}};
+use crate::{
+    Error,
+    contents::{self, MASTER},
+    image::{ClientImage, RealmImage, UserImage},
+    import::{self, Batch, Progress},
+};
 
 /// Who may govern a server on which nobody may yet. Nothing is made of what has no secret.
 #[derive(Clone, Debug, Default)]
@@ -46,12 +53,29 @@ pub async fn run(store: &Db, hasher: &Hasher, first: &FirstAdmin, now: UnixMs) -
     }
 }
 
-/// A fresh `master` with its first administrator, not yet written.
-pub(crate) async fn fresh_master(
+/// Ensures that `master` exists after an import: the batch brings it, it is stored already, or a new one is added.
+///
+/// # Errors
+/// [`Error::Invalid`] if `first` is invalid; [`Error::Busy`]; [`Error::Unavailable`].
+pub async fn ensure_master(
+    batch: &mut Batch<'_>,
+    store: &Db,
     hasher: &Hasher,
     first: &FirstAdmin,
     now: UnixMs,
-) -> Result<RealmImage, Error> {
+) -> Result<(), Error> {
+    if let Some((master, has_streamed_users)) = batch.master_mut() {
+        // Streamed users are not service accounts, so such a realm has its own administrators.
+        batch.has_first_admin = !has_streamed_users && adopt(master, hasher, first, now).await?;
+    } else if keyraft_store::realms::find_by_name(store, MASTER).await?.is_none() {
+        batch.fresh_master = Some(fresh_master(hasher, first, now).await?);
+        batch.has_first_admin = true;
+    }
+    Ok(())
+}
+
+/// A fresh `master` with its first administrator, not yet written.
+async fn fresh_master(hasher: &Hasher, first: &FirstAdmin, now: UnixMs) -> Result<RealmImage, Error> {
     let (mut image, _) = import::image(hasher, contents::master(), now, &Progress::default()).await?;
     add_first(&mut image, hasher, first, now).await?;
     link_itself(&mut image);
@@ -60,7 +84,7 @@ pub(crate) async fn fresh_master(
 
 /// Gives an imported `master` without people its first administrator, as Keycloak does. Says whether it is his to
 /// govern.
-pub(crate) async fn adopt(
+async fn adopt(
     master: &mut RealmImage,
     hasher: &Hasher,
     first: &FirstAdmin,
@@ -205,7 +229,9 @@ fn client(master: &RealmParts, client_id: &str, secret: &Secret) -> Client {
         optional_client_scopes: of(&master.optional_scopes),
         ..Client::default()
     };
-    for (name, value) in [(user_attribute::TEMPORARY_ADMIN, "true"), (client_attribute::REALM_CLIENT, "false")] {
+    for (name, value) in
+        [(user_attribute::TEMPORARY_ADMIN, "true"), (client_attribute::REALM_CLIENT, "false")]
+    {
         client.attributes.insert(name.into(), value.into());
     }
     client

@@ -5,328 +5,321 @@
 
 mod check;
 pub mod discovery;
+mod input;
 mod mappers;
 mod providers;
 
-use keyraft_model::{OrganizationId, Realm, Rest};
+use keyraft_crypto::random;
+use keyraft_model::{
+    Attributes, IdentityProvider, IdentityProviderMapper, Operation, OrganizationId, Realm, ResourceType,
+    Rest, secrets::MASKED,
+};
 use serde_json::{Value, json};
 
-pub(crate) use self::check::unaddressable;
+pub(crate) use self::{check::unaddressable, mappers::imported_mapper};
 pub use self::{
+    input::{IdentityProviderInput, IdentityProviderMapperInput},
     mappers::{find_mapper, mappers_of},
     providers::{MapperType, Provider, mapper_type, mapper_types, provider, providers},
 };
 use crate::{
-    Core, Error, RealmView, organizations,
-    overlay::{invalid, text},
-    realms::MASKED,
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    audit::Audit,
+    input::Input as _,
+    overlay::invalid,
 };
 
-/// Where a realm keeps its providers.
-const INSTANCES: &str = "identityProviders";
-
-/// The booleans that are shown only if they were given.
-const SWITCHES: [&str; 6] = [
-    "trustEmail",
-    "storeToken",
-    "addReadTokenRoleOnCreate",
-    "authenticateByDefault",
-    "linkOnly",
-    "hideOnLogin",
-];
+/// The admin API's path of a realm's identity providers.
+const PATH: &str = "identity-provider/instances";
 
 /// The fields of a representation that are derived or obsolete.
 const NOT_STORED: [&str; 3] = ["types", "updateProfileFirstLogin", "updateProfileFirstLoginMode"];
 
-/// Members of a configuration that are never shown.
-const SECRETS: [&str; 2] = ["clientSecret", "signingKey"];
-
 /// Members of a configuration that say to whom a client's secret is sent.
 const RECEIVERS: [&str; 5] = ["tokenUrl", "tokenIntrospectionUrl", "userInfoUrl", "baseUrl", "apiUrl"];
 
-/// A realm's providers, by alias.
-pub fn all(realm: &Realm) -> Vec<&Rest> {
-    let mut all: Vec<&Rest> = list(realm, INSTANCES).collect();
-    all.sort_by(|a, b| alias(a).cmp(alias(b)));
+/// A realm's identity providers, sorted by alias.
+pub fn all(realm: &Realm) -> Vec<IdentityProvider> {
+    let mut all: Vec<_> = realm.identity_providers().collect();
+    all.sort_by(|a, b| a.alias.cmp(&b.alias));
     all
 }
 
-/// The provider of that alias.
-pub fn find<'a>(realm: &'a Realm, wanted: &str) -> Option<&'a Rest> {
-    list(realm, INSTANCES).find(|broker| alias(broker) == wanted)
+/// The identity provider with that alias.
+pub fn find(realm: &Realm, alias: &str) -> Option<IdentityProvider> {
+    realm.identity_provider(alias)
 }
 
 /// The identity provider with that alias, or else with that `internalId`.
-pub fn find_by_alias_or_id<'a>(realm: &'a Realm, wanted: &str) -> Option<&'a Rest> {
+pub fn find_by_alias_or_id(realm: &Realm, wanted: &str) -> Option<IdentityProvider> {
     find(realm, wanted)
-        .or_else(|| list(realm, INSTANCES).find(|broker| text(broker, "internalId") == Some(wanted)))
+        .or_else(|| realm.identity_providers().find(|broker| broker.internal_id.as_deref() == Some(wanted)))
 }
 
 /// The identity provider with that alias, unless it is disabled.
-pub fn find_enabled<'a>(realm: &'a Realm, wanted: &str) -> Option<&'a Rest> {
-    all(realm).into_iter().find(|broker| alias(broker) == wanted && is_on(broker, "enabled", true))
+pub fn find_enabled(realm: &Realm, alias: &str) -> Option<IdentityProvider> {
+    find(realm, alias).filter(IdentityProvider::is_enabled)
 }
 
-/// The same, to change.
-pub(crate) fn find_mut<'a>(realm: &'a mut Realm, wanted: &str) -> Result<Option<&'a mut Rest>, Error> {
-    let brokers = list_mut(realm, INSTANCES)?.iter_mut().filter_map(Value::as_object_mut);
-    Ok(brokers.into_iter().find(|broker| alias(broker) == wanted))
-}
-
-/// Gives the providers that are an organization's back to the realm. Says whether there were any.
-pub(crate) fn release(realm: &mut Realm, is_its: impl Fn(&Rest) -> bool) -> Result<bool, Error> {
-    let mut was_any = false;
-    for broker in list_mut(realm, INSTANCES)?.iter_mut().filter_map(Value::as_object_mut) {
-        if is_its(broker) {
-            broker.shift_remove(organizations::OF_BROKER);
-            was_any = true;
+/// Links an identity provider to an organization, or unlinks it.
+///
+/// # Errors
+/// [`Error::NotFound`].
+pub(crate) fn set_organization(
+    realm: &mut Realm,
+    alias: &str,
+    organization: Option<&OrganizationId>,
+) -> Result<(), Error> {
+    find(realm, alias).ok_or(Error::NotFound("identity provider"))?;
+    realm.identity_providers_mut().edit(|broker| {
+        if broker.alias == alias {
+            broker.organization_id = organization.cloned();
         }
-    }
-    Ok(was_any)
+    });
+    Ok(())
+}
+
+/// Unlinks all identity providers of an organization. Returns whether there were any.
+pub(crate) fn release(realm: &mut Realm, organization: &OrganizationId) -> bool {
+    realm.identity_providers_mut().edit(|broker| {
+        broker.organization_id.take_if(|id| id == organization);
+    })
 }
 
 /// Points the providers that use the flow `was` to its new alias. Returns whether there were any.
-pub(crate) fn rename_flow(realm: &mut Realm, was: &str, is: &str) -> Result<bool, Error> {
-    let mut was_any = false;
-    for broker in list_mut(realm, INSTANCES)? {
-        for binding in ["firstBrokerLoginFlowAlias", "postBrokerLoginFlowAlias"] {
-            if let Some(alias) = broker.get_mut(binding).filter(|alias| *alias == was) {
-                *alias = is.into();
-                was_any = true;
-            }
+pub(crate) fn rename_flow(realm: &mut Realm, was: &str, is: &str) -> bool {
+    realm.identity_providers_mut().edit(|broker| {
+        let bindings = [&mut broker.first_broker_login_flow_alias, &mut broker.post_broker_login_flow_alias];
+        for alias in bindings.into_iter().flatten().filter(|alias| *alias == was) {
+            is.clone_into(alias);
         }
-    }
-    Ok(was_any)
+    })
 }
 
-fn list<'a>(realm: &'a Realm, name: &str) -> impl Iterator<Item = &'a Rest> + use<'a> {
-    realm.rest.get(name).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_object)
+/// The uses that an identity provider supports, such as `USER_AUTHENTICATION`.
+pub fn types(broker: &IdentityProvider) -> &'static [String] {
+    provider(&broker.provider_id).map_or(&[], |provider| provider.types.as_slice())
 }
 
-/// A list that a realm keeps, to change.
-fn list_mut<'a>(realm: &'a mut Realm, name: &str) -> Result<&'a mut Vec<Value>, Error> {
-    let list = realm.rest.entry(name).or_insert_with(|| json!([]));
-    list.as_array_mut().ok_or_else(|| Error::Internal(format!("the realm's {name} are no list")))
-}
-
-/// What a provider is called in addresses.
-pub fn alias(broker: &Rest) -> &str {
-    text(broker, "alias").unwrap_or_default()
-}
-
-/// Of which kind a provider is.
-pub fn kind(broker: &Rest) -> &str {
-    text(broker, "providerId").unwrap_or_default()
-}
-
-/// The kinds of use that a provider has.
-pub fn types(broker: &Rest) -> &'static [String] {
-    provider(kind(broker)).map_or(&[], |provider| provider.types.as_slice())
-}
-
-/// A provider as Keycloak's `IdentityProviderRepresentation`, its secrets masked; in lists also in brief.
-pub fn shown(broker: &Rest, brief: bool) -> Rest {
-    let mut shown = Rest::new();
-    let mut put = |name: &str, value: Option<Value>| {
-        shown.extend(value.filter(|value| !value.is_null()).map(|value| (name.to_owned(), value)));
+/// The full or brief `IdentityProviderRepresentation` of a provider, with its secrets masked.
+pub fn shown(broker: &IdentityProvider, brief: bool) -> Rest {
+    let kind = broker.provider_id.as_str();
+    let mut shown = IdentityProvider {
+        alias: broker.alias.clone(),
+        display_name: broker.display_name.clone(),
+        internal_id: broker.internal_id.clone(),
+        provider_id: broker.provider_id.clone(),
+        enabled: Some(broker.is_enabled()),
+        config: Some(Attributes::default()),
+        ..IdentityProvider::default()
     };
-    let of = |name: &str| broker.get(name).cloned();
-    for name in ["alias", "displayName", "internalId", "providerId"] {
-        put(name, of(name));
-    }
-    put("enabled", Some(json!(is_on(broker, "enabled", true))));
-    if brief {
-        put("config", Some(json!({})));
-        return shown;
-    }
-    let provider = provider(kind(broker));
-    for name in SWITCHES {
-        let fixed = name == "hideOnLogin" && kind(broker) == "kubernetes";
-        put(name, if fixed { Some(json!(true)) } else { of(name).filter(Value::is_boolean) });
-    }
-    for name in ["firstBrokerLoginFlowAlias", "postBrokerLoginFlowAlias", "organizationId"] {
-        put(name, of(name));
-    }
-    let mut config = config(broker);
-    for (name, value) in &mut config {
-        if SECRETS.contains(&name.as_str()) {
-            *value = MASKED.into();
+    if !brief {
+        let mut config = broker.config.clone().unwrap_or_default();
+        for (_, value) in
+            config.iter_mut().filter(|(key, _)| IdentityProvider::SECRETS.contains(&key.as_str()))
+        {
+            MASKED.clone_into(value);
         }
+        if let Some(issuer) = check::usual_issuer(kind)
+            && (kind == "google" || broker.config("issuer").is_none_or(str::is_empty))
+        {
+            config.insert("issuer".into(), issuer.to_owned());
+        }
+        shown = IdentityProvider {
+            enabled: shown.enabled,
+            hide_on_login: if kind == "kubernetes" { Some(true) } else { broker.hide_on_login },
+            config: Some(config),
+            rest: provider(kind)
+                .map(|provider| ("types".to_owned(), json!(provider.types)))
+                .into_iter()
+                .collect(),
+            ..broker.clone()
+        };
     }
-    if let Some(issuer) = check::usual_issuer(kind(broker))
-        && (kind(broker) == "google" || text(&config, "issuer").is_none_or(str::is_empty))
-    {
-        config.insert("issuer".into(), json!(issuer));
-    }
-    put("config", Some(config.into()));
-    put("types", Some(json!(provider.map(|provider| &provider.types))));
-    shown
+    if let Value::Object(fields) = json!(shown) { fields } else { Rest::new() }
 }
 
-fn is_on(broker: &Rest, name: &str, absent: bool) -> bool {
-    broker.get(name).and_then(Value::as_bool).unwrap_or(absent)
-}
-
-/// What a provider is configured with.
-pub fn config(broker: &Rest) -> Rest {
-    broker.get("config").and_then(Value::as_object).cloned().unwrap_or_default()
-}
-
-/// A provider as a realm keeps it, from a representation; `was`: what it is instead of.
-fn stored(given: &Rest, was: Option<&Rest>) -> Rest {
-    let mut broker = given.clone();
-    broker.retain(|name, value| {
+/// The identity provider to store for an input. `was` is the one that it replaces.
+fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> IdentityProvider {
+    let mut rest = input.extra.clone();
+    rest.retain(|name, value| {
         !value.is_null() && !NOT_STORED.contains(&name.as_str()) && !name.starts_with('_')
     });
-    let id = was.and_then(|was| was.get("internalId")).or_else(|| given.get("internalId")).cloned();
-    let id = id.filter(Value::is_string).unwrap_or_else(|| json!(keyraft_crypto::random::uuid()));
-    broker.insert("internalId".into(), id);
-    broker.entry("enabled").or_insert(json!(true));
-    let before = was.map(config).unwrap_or_default();
-    let mut config = config(given);
-    config.retain(|_, value| value.as_str().is_some_and(|value| !value.is_empty()));
+    let mut config = input::filled(input.config.as_ref());
     // The form of `hideOnLogin` before Keycloak 26.
-    if let Some(Value::String(hidden)) = config.shift_remove("hideOnLoginPage") {
-        broker.insert("hideOnLogin".into(), hidden.eq_ignore_ascii_case("true").into());
-    }
-    for name in SECRETS {
-        if config.get(name).is_some_and(|value| value == MASKED) {
-            config.shift_remove(name);
-            config.extend(before.get(name).map(|secret| (name.to_owned(), secret.clone())));
+    let is_hidden = config.shift_remove("hideOnLoginPage").map(|hidden| hidden.eq_ignore_ascii_case("true"));
+    for key in IdentityProvider::SECRETS {
+        if config.get(key).is_some_and(|value| value == MASKED) {
+            config.shift_remove(key);
+            config.extend(
+                was.and_then(|was| was.config(key)).map(|secret| (key.to_owned(), secret.to_owned())),
+            );
         }
     }
-    broker.insert("config".into(), config.into());
-    broker
+    let id = was.and_then(|was| was.internal_id.clone()).or_else(|| input.internal_id.clone());
+    IdentityProvider {
+        alias: was.map(|was| was.alias.clone()).or_else(|| input.alias.clone()).unwrap_or_default(),
+        display_name: input.display_name.clone(),
+        internal_id: Some(id.unwrap_or_else(random::uuid)),
+        provider_id: input.provider_id.clone().unwrap_or_default(),
+        enabled: Some(input.enabled.unwrap_or(true)),
+        trust_email: input.trust_email,
+        store_token: input.store_token,
+        add_read_token_role_on_create: input.add_read_token_role_on_create,
+        authenticate_by_default: input.authenticate_by_default,
+        link_only: input.link_only,
+        hide_on_login: is_hidden.or(input.hide_on_login),
+        first_broker_login_flow_alias: input.first_broker_login_flow_alias.clone(),
+        post_broker_login_flow_alias: input.post_broker_login_flow_alias.clone(),
+        organization_id: input.organization_id.clone(),
+        config: Some(config),
+        rest,
+    }
 }
 
-/// Refuses a masked secret for another receiver than the one that it is stored for: whoever may change a provider
-/// would be sent a secret that he cannot read.
-fn check_receiver(given: &Rest, was: &Rest) -> Result<(), Error> {
-    let (now, before) = (config(given), config(was));
-    let said = |config: &Rest, name: &str| text(config, name).unwrap_or_default().to_owned();
-    let is_same =
-        kind(given) == kind(was) && RECEIVERS.iter().all(|name| said(&now, name) == said(&before, name));
-    if said(&now, "clientSecret") == MASKED && before.contains_key("clientSecret") && !is_same {
+/// Refuses to keep the stored client secret if the URLs that it is sent to change. Otherwise an administrator could
+/// have a secret that they cannot read sent to their own server.
+fn check_receiver(input: &IdentityProviderInput, was: &IdentityProvider) -> Result<(), Error> {
+    let is_same = input.provider_id.as_deref().unwrap_or_default() == was.provider_id
+        && RECEIVERS
+            .iter()
+            .all(|key| input.config(key).unwrap_or_default() == was.config(key).unwrap_or_default());
+    let secret = IdentityProvider::CLIENT_SECRET;
+    if input.config(secret) == Some(MASKED) && was.config(secret).is_some() && !is_same {
         let rule = "The client secret must be given again when the URLs that it is sent to change";
-        return Err(invalid("clientSecret", rule));
+        return Err(invalid(secret, rule));
     }
     Ok(())
 }
 
-/// A provider as an import brings it.
+/// Validates an identity provider of a partial import, and returns the form to store.
 ///
 /// # Errors
 /// As [`Core::create_broker`].
-pub(crate) fn imported(view: &RealmView, given: &Rest) -> Result<Rest, Error> {
-    let broker = stored(given, None);
-    check::all(view, given, &broker)?;
+pub(crate) fn imported(view: &RealmView, representation: Rest) -> Result<IdentityProvider, Error> {
+    let input = IdentityProviderInput::from_object(representation)?;
+    let broker = stored(&input, None);
+    check::all(view, &input, &broker)?;
     Ok(broker)
 }
 
 /// Gives an id to each provider and mapper of an imported realm that has none, so that the admin API can address it.
 pub(crate) fn assign_ids(realm: &mut Realm) {
-    for (list, field) in [(INSTANCES, "internalId"), (mappers::MAPPERS, "id")] {
-        let entries = realm.rest.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
-        for entry in entries.filter_map(Value::as_object_mut) {
-            if text(entry, field).is_none_or(str::is_empty) {
-                entry.insert(field.to_owned(), keyraft_crypto::random::uuid().into());
-            }
+    realm.identity_providers_mut().edit(|broker| {
+        if broker.internal_id.as_deref().is_none_or(str::is_empty) {
+            broker.internal_id = Some(random::uuid());
         }
+    });
+    realm.identity_provider_mappers_mut().edit(|mapper| {
+        if mapper.id.is_empty() {
+            mapper.id = random::uuid();
+        }
+    });
+}
+
+/// Adds identity providers and mappers to a realm, replacing those with the same alias or name.
+pub(crate) fn put(realm: &mut Realm, brokers: &[IdentityProvider], mappers: &[IdentityProviderMapper]) {
+    let mut list = realm.identity_providers_mut();
+    list.remove(|old| brokers.iter().any(|new| old.alias == new.alias));
+    for broker in brokers {
+        list.push(broker);
+    }
+    let mut list = realm.identity_provider_mappers_mut();
+    list.remove(|old| {
+        mappers
+            .iter()
+            .any(|new| old.name == new.name && old.identity_provider_alias == new.identity_provider_alias)
+    });
+    for mapper in mappers {
+        list.push(mapper);
     }
 }
 
-/// A mapper as an import brings it.
-pub(crate) fn imported_mapper(given: &Rest) -> Rest {
-    let id = text(given, "id").filter(|id| !id.is_empty()).map(str::to_owned);
-    mappers::stored(given, &id.unwrap_or_else(keyraft_crypto::random::uuid))
-}
-
-/// Puts providers and mappers into a realm, instead of those of the same alias or name.
-pub(crate) fn put(realm: &mut Realm, brokers: &[Rest], mappers: &[Rest]) -> Result<(), Error> {
-    let list = list_mut(realm, INSTANCES)?;
-    list.retain(|old| brokers.iter().all(|new| old["alias"] != new["alias"]));
-    list.extend(brokers.iter().cloned().map(Value::from));
-    let is_same = |old: &Value, new: &Rest| {
-        old["name"] == new["name"] && Some(&old["identityProviderAlias"]) == new.get("identityProviderAlias")
-    };
-    let list = list_mut(realm, mappers::MAPPERS)?;
-    list.retain(|old| mappers.iter().all(|new| !is_same(old, new)));
-    list.extend(mappers.iter().cloned().map(Value::from));
-    Ok(())
+fn audit(actor: &Actor, view: &RealmView, operation: Operation, alias: &str) -> Audit {
+    actor.audit(view, operation, ResourceType::IdentityProvider, format_args!("{PATH}/{alias}"))
 }
 
 impl Core {
-    /// Adds a provider.
+    /// Creates an identity provider.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when the alias is taken; [`Error::Invalid`] with Keycloak's sentence; [`Error::Internal`] for
-    /// a flow that is not there, which is Keycloak's answer.
-    pub async fn create_broker(&self, view: &RealmView, given: &Rest) -> Result<(), Error> {
-        let broker = stored(given, None);
-        check::all(view, given, &broker)?;
-        let Some(name) = text(given, "alias") else { return Err(invalid("alias", "path is null")) };
-        if find(&view.realm, name).is_some() {
-            return Err(Error::Conflict { what: "identity provider", name: name.to_owned() });
-        }
-        // TODO-AUDIT audit::named(name);
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            if find(realm, name).is_some() {
-                return Err(Error::Conflict { what: "identity provider", name: name.to_owned() });
+    /// [`Error::Denied`]; [`Error::Conflict`] if the alias is taken; [`Error::Invalid`] with Keycloak's message;
+    /// [`Error::Internal`] for an unknown flow, as in Keycloak.
+    pub async fn create_broker(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &IdentityProviderInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let broker = stored(input, None);
+        check::all(view, input, &broker)?;
+        let alias = input.alias.as_deref().ok_or_else(|| invalid("alias", "path is null"))?;
+        let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProvider, PATH);
+        self.change_realm(&audit.created(alias).input(input), view, |realm| {
+            if find(realm, alias).is_some() {
+                return Err(Error::Conflict { what: "identity provider", name: alias.to_owned() });
             }
-            list_mut(realm, INSTANCES)?.push(broker.clone().into());
+            realm.identity_providers_mut().push(&broker);
             Ok(())
         })
         .await
     }
 
-    /// Replaces a provider; a masked secret means the one that is stored.
+    /// Replaces an identity provider. A masked secret keeps the stored one.
     ///
     /// # Errors
     /// As [`Core::create_broker`]; [`Error::NotFound`].
-    pub async fn update_broker(&self, view: &RealmView, name: &str, given: &Rest) -> Result<(), Error> {
-        let was = find(&view.realm, name).ok_or(Error::NotFound("identity provider"))?;
-        check::all(view, given, &stored(given, Some(was)))?;
-        check_receiver(given, was)?;
-        if text(given, "alias").is_some_and(|given| given != name) {
+    pub async fn update_broker(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+        input: &IdentityProviderInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let was = find(&view.realm, alias).ok_or(Error::NotFound("identity provider"))?;
+        check::all(view, input, &stored(input, Some(&was)))?;
+        check_receiver(input, &was)?;
+        if input.alias.as_deref().is_some_and(|given| given != alias) {
             return Err(invalid("alias", "Identity Provider alias cannot be changed"));
         }
-        let domain = text(&config(given), "kc.org.domain").map(str::to_owned);
-        let organization = organizations::of_broker(was).map(OrganizationId::from);
-        let organization = organization.and_then(|id| view.organizations.find(&id));
-        if let (Some(domain), Some(organization)) = (domain.filter(|domain| domain != "ANY"), organization)
+        let domain = input.config("kc.org.domain").filter(|domain| *domain != "ANY");
+        let organization = was.organization_id.as_ref().and_then(|id| view.organizations.find(id));
+        if let (Some(domain), Some(organization)) = (domain, organization)
             && organization.domains.iter().all(|own| own.name != domain)
         {
             return Err(invalid("config", "Domain does not match any domain from the organization"));
         }
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            let is_it = |broker: &&mut Value| broker["alias"] == name;
-            let found = list_mut(realm, INSTANCES)?.iter_mut().find(is_it);
-            let found = found.ok_or(Error::NotFound("identity provider"))?;
-            found.as_object().map_or(Ok(()), |was| check_receiver(given, was))?;
-            let mut renewed = stored(given, found.as_object());
-            renewed.insert("alias".into(), json!(name));
-            *found = renewed.into();
+        self.change_realm(&audit(actor, view, Operation::Update, alias).input(input), view, |realm| {
+            let was = find(realm, alias).ok_or(Error::NotFound("identity provider"))?;
+            check_receiver(input, &was)?;
+            realm
+                .identity_providers_mut()
+                .replace(|broker| broker.alias == alias, &stored(input, Some(&was)));
             Ok(())
         })
         .await
     }
 
-    /// Removes a provider with its mappers, and the links of users with it.
+    /// Deletes an identity provider with its mappers and the federated identities that refer to it.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn delete_broker(&self, view: &RealmView, name: &str) -> Result<(), Error> {
-        find(&view.realm, name).ok_or(Error::NotFound("identity provider"))?;
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn delete_broker(&self, actor: &Actor, view: &RealmView, alias: &str) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        find(&view.realm, alias).ok_or(Error::NotFound("identity provider"))?;
         // Links go first: after a failure, none may be left for a later provider with the same alias.
-        self.unlink_all(view, name).await?;
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            list_mut(realm, INSTANCES)?.retain(|broker| broker["alias"] != name);
-            list_mut(realm, mappers::MAPPERS)?.retain(|mapper| mapper["identityProviderAlias"] != name);
+        self.unlink_all(view, alias).await?;
+        self.change_realm(&audit(actor, view, Operation::Delete, alias), view, |realm| {
+            realm.identity_providers_mut().remove(|broker| broker.alias == alias);
+            realm.identity_provider_mappers_mut().remove(|mapper| mapper.belongs_to(alias));
             Ok(())
         })
         .await?;
         // Those that were added in between.
-        self.unlink_all(view, name).await
+        self.unlink_all(view, alias).await
     }
 }
 
@@ -334,8 +327,8 @@ impl Core {
 mod tests {
     use super::*;
 
-    fn given(value: &Value) -> Rest {
-        value.as_object().cloned().unwrap_or_default()
+    fn given(value: &Value) -> IdentityProviderInput {
+        serde_json::from_value(value.clone()).expect("an input")
     }
 
     #[test]
@@ -343,14 +336,14 @@ mod tests {
         let body =
             json!({"alias": "up", "providerId": "oidc", "config": {"clientSecret": "s", "clientId": ""}});
         let broker = stored(&given(&body), None);
-        assert_eq!(broker["config"], json!({"clientSecret": "s"}));
+        assert_eq!(json!(broker.config), json!({"clientSecret": "s"}));
         assert_eq!(shown(&broker, false)["config"]["clientSecret"], MASKED);
 
-        let again = stored(&shown(&broker, false), Some(&broker));
-        assert_eq!(again["config"]["clientSecret"], "s");
-        assert_eq!(again["internalId"], broker["internalId"]);
+        let again = stored(&given(&shown(&broker, false).into()), Some(&broker));
+        assert_eq!(again.config("clientSecret"), Some("s"));
+        assert_eq!(again.internal_id, broker.internal_id);
         let without = given(&json!({"providerId": "oidc", "config": {"clientId": "c"}}));
-        assert_eq!(stored(&without, Some(&broker))["config"], json!({"clientId": "c"}));
+        assert_eq!(json!(stored(&without, Some(&broker)).config), json!({"clientId": "c"}));
     }
 
     #[test]
@@ -359,19 +352,19 @@ mod tests {
             let config = json!({"clientSecret": secret, "tokenUrl": url, "clientId": "c"});
             given(&json!({"alias": "up", "providerId": "oidc", "config": config}))
         };
-        let was = broker("s", "https://up.test/token");
+        let was = stored(&broker("s", "https://up.test/token"), None);
 
         assert!(check_receiver(&broker(MASKED, "https://up.test/token"), &was).is_ok());
         assert!(check_receiver(&broker("t", "https://evil.test/token"), &was).is_ok());
         assert!(check_receiver(&broker(MASKED, "https://evil.test/token"), &was).is_err());
         let mut other = broker(MASKED, "https://up.test/token");
-        other.insert("providerId".into(), json!("github"));
+        other.provider_id = Some("github".into());
         assert!(check_receiver(&other, &was).is_err());
     }
 
     #[test]
     fn booleans_are_shown_as_they_were_given() {
-        let shown = |body: Value| shown(&given(&body), false);
+        let shown = |body: Value| shown(&stored(&given(&body), None), false);
 
         let plain = shown(json!({"alias": "g", "providerId": "google", "trustEmail": false}));
         assert_eq!((plain.get("trustEmail"), plain.get("linkOnly")), (Some(&json!(false)), None));

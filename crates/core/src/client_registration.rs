@@ -10,7 +10,7 @@ mod policies;
 
 use std::sync::Arc;
 
-use keyraft_model::{Client, ClientUuid};
+use keyraft_model::{Client, ClientUuid, EventType};
 
 use self::access::{Step, classify, require_access, require_role};
 pub use self::{metadata::Metadata, policies::web_origins};
@@ -320,10 +320,10 @@ impl Core {
         violation: Option<&Violation>,
     ) {
         let (success, error) = match step {
-            Step::Create => ("CLIENT_REGISTER", "CLIENT_REGISTER_ERROR"),
-            Step::View => ("CLIENT_INFO", "CLIENT_INFO_ERROR"),
-            Step::Update => ("CLIENT_UPDATE", "CLIENT_UPDATE_ERROR"),
-            Step::Delete => ("CLIENT_DELETE", "CLIENT_DELETE_ERROR"),
+            Step::Create => (EventType::ClientRegister, EventType::ClientRegisterError),
+            Step::View => (EventType::ClientInfo, EventType::ClientInfoError),
+            Step::Update => (EventType::ClientUpdate, EventType::ClientUpdateError),
+            Step::Delete => (EventType::ClientDelete, EventType::ClientDeleteError),
         };
         self.events.emit(&keyraft_model::Event {
             kind: if violation.is_some() { error } else { success }.to_owned(),

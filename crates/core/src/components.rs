@@ -6,15 +6,21 @@
 pub(crate) mod keys;
 mod providers;
 
-use keyraft_model::{Component, ComponentId, MultiAttributes, Rest, component::KEY_PROVIDER};
+use keyraft_model::{
+    Component, ComponentId, MultiAttributes, Operation, ResourceType, Rest, component::KEY_PROVIDER,
+    secrets::MASKED,
+};
 use keyraft_store::components;
 pub use providers::{Provider, of_type, provider, takes, types};
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    audit::Audit,
     federation::USER_STORAGE,
-    overlay::{fits, invalid, multi_attributes, text},
-    realms::MASKED,
+    input::{Input, MultiAttributesInput},
+    overlay::{fits, invalid},
     user_profile::UserProfile,
 };
 
@@ -30,67 +36,119 @@ fn unknown() -> Error {
     invalid("providerId", "Invalid provider type or no such provider")
 }
 
+/// The input for creating or changing a component.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[expect(missing_docs, reason = "the fields are those of Keycloak's ComponentRepresentation")]
+pub struct ComponentInput {
+    pub id: Option<String>,
+    pub name: Option<String>,
+    pub provider_id: Option<String>,
+    pub provider_type: Option<String>,
+    pub parent_id: Option<String>,
+    pub sub_type: Option<String>,
+    pub config: Option<MultiAttributesInput>,
+}
+
+impl Input for ComponentInput {
+    const CLASS: &'static str = "ComponentRepresentation";
+}
+
+impl ComponentInput {
+    /// The configuration entries that have at least one value.
+    fn config(&self) -> MultiAttributes {
+        self.config.as_ref().map(MultiAttributesInput::to_attributes).unwrap_or_default()
+    }
+}
+
+/// A component as administrators may see it: only the configuration that its provider declares, with secrets masked.
+pub fn masked(component: &Component) -> Component {
+    let mut component = component.clone();
+    let provider = provider(&component.provider_type, &component.provider_id);
+    if let Some(provider) = provider.filter(|provider| !provider.properties.is_empty()) {
+        let kind = &component.provider_type;
+        component.config.retain(|name, _| takes(kind, provider, name));
+    }
+    for (name, values) in &mut component.config {
+        if Component::is_secret_member(name) || provider.is_some_and(|provider| provider.is_secret(name)) {
+            *values = vec![MASKED.to_owned()];
+        }
+    }
+    component
+}
+
+fn audit(actor: &Actor, realm: &RealmView, operation: Operation, id: &ComponentId) -> Audit {
+    actor.audit(realm, operation, ResourceType::Component, format_args!("components/{id}"))
+}
+
 impl Core {
-    /// Creates a component from Keycloak's `ComponentRepresentation`, with its key where it is one.
+    /// Creates a component. For a key provider, it also generates or reads the key.
     ///
     /// # Errors
-    /// [`Error::Invalid`] with Keycloak's sentence, of the field `providerId` for a provider that is not there;
-    /// [`Error::Conflict`] for a taken id.
-    pub async fn create_component(&self, realm: &RealmView, given: &Rest) -> Result<Component, Error> {
-        let needed = |name: &str| text(given, name).map(str::to_owned).ok_or_else(unknown);
-        let (provider_type, provider_id) = (needed("providerType")?, needed("providerId")?);
+    /// [`Error::Denied`]; [`Error::Invalid`] with Keycloak's message, and the field `providerId` for an unknown
+    /// provider; [`Error::Conflict`] if the id is taken.
+    pub async fn create_component(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ComponentInput,
+    ) -> Result<Component, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let (provider_type, provider_id) =
+            input.provider_type.clone().zip(input.provider_id.clone()).ok_or_else(unknown)?;
         provider(&provider_type, &provider_id).ok_or_else(unknown)?;
-        let id = text(given, "id").filter(|id| !id.is_empty());
+        let id = input.id.as_deref().filter(|id| !id.is_empty());
         let mut component = Component {
             id: id.map_or_else(ComponentId::random, ComponentId::from),
-            name: text(given, "name").map(str::to_owned),
+            name: input.name.clone(),
             provider_id,
             provider_type,
-            parent_id: text(given, "parentId").unwrap_or(realm.realm.id.as_str()).to_owned(),
-            sub_type: text(given, "subType").map(str::to_owned),
-            config: filled(multi_attributes(given, "config").unwrap_or_default()),
+            parent_id: input.parent_id.clone().unwrap_or_else(|| realm.realm.id.to_string()),
+            sub_type: input.sub_type.clone(),
+            config: filled(input.config()),
             ..Component::default()
         };
         component.config.retain(|_, values| !values.iter().any(|value| value == MASKED));
         self.settle(realm, &mut component, None).await?;
-        // TODO-AUDIT audit::made(component.id.as_str());
+        let audit = actor.audit(realm, Operation::Create, ResourceType::Component, "components");
+        let audit = audit.created(&component.id).input(input);
         let (of, stored) = (&realm.realm.id, &component);
-        let written = self.write(async |tx| components::insert(&tx, of, stored).await).await;
+        let written = self.write_audited(&audit, async |tx| components::insert(&tx, of, stored).await).await;
         written.map_err(|error| crate::roles::taken(error, "component", component.id.as_str()))?;
         Ok(component)
     }
 
-    /// Lays a representation over a component: configuration is merged, an empty value removes one.
+    /// Changes the fields that the input has. The configuration is merged, and an empty value removes an entry.
     ///
     /// # Errors
     /// As [`Core::create_component`]; [`Error::NotFound`].
     pub async fn update_component(
         &self,
+        actor: &Actor,
         realm: &RealmView,
         id: &ComponentId,
-        given: &Rest,
+        input: &ComponentInput,
     ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         let of = &realm.realm.id;
         let found = components::find(&self.store, of, id).await?.ok_or(Error::NotFound("component"))?;
         let was = found.value;
-        let changed = |name: &str, was: &str| text(given, name).unwrap_or(was).to_owned();
         let mut component = Component {
             id: was.id.clone(),
-            name: text(given, "name").map(str::to_owned).or_else(|| was.name.clone()),
-            provider_id: changed("providerId", &was.provider_id),
-            provider_type: changed("providerType", &was.provider_type),
-            parent_id: changed("parentId", &was.parent_id),
-            sub_type: text(given, "subType").map(str::to_owned).or_else(|| was.sub_type.clone()),
+            name: input.name.clone().or_else(|| was.name.clone()),
+            provider_id: input.provider_id.as_ref().unwrap_or(&was.provider_id).clone(),
+            provider_type: input.provider_type.as_ref().unwrap_or(&was.provider_type).clone(),
+            parent_id: input.parent_id.as_ref().unwrap_or(&was.parent_id).clone(),
+            sub_type: input.sub_type.clone().or_else(|| was.sub_type.clone()),
             config: was.config.clone(),
             rest: was.rest.clone(),
         };
         provider(&component.provider_type, &component.provider_id).ok_or_else(unknown)?;
         let mut is_masked = false;
-        let config = multi_attributes(given, "config").unwrap_or_default();
+        let config = input.config();
         // An entry that is `null` or an empty list removes the stored one.
-        let named = given.get("config").and_then(serde_json::Value::as_object);
         component.config.retain(|name, _| {
-            config.contains_key(name) || named.is_none_or(|named| !named.contains_key(name))
+            config.contains_key(name) || input.config.as_ref().is_none_or(|named| !named.0.contains_key(name))
         });
         for (name, values) in config {
             is_masked |= name == BIND_SECRET && values.iter().any(|value| value == MASKED);
@@ -104,20 +162,31 @@ impl Core {
             check_receiver(&component, &was)?;
         }
         self.settle(realm, &mut component, Some(&was)).await?;
+        let audit = audit(actor, realm, Operation::Update, id).input(input);
         let stored = &component;
-        let written = self.write(async |tx| components::update(&tx, of, stored, found.ver).await).await;
+        let written =
+            self.write_audited(&audit, async |tx| components::update(&tx, of, stored, found.ver).await).await;
         written.map_err(|error| crate::roles::taken(error, "component", id.as_str()))?;
         Ok(())
     }
 
-    /// Deletes a component with what is below it.
+    /// Deletes a component with its subcomponents.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn delete_component(&self, realm: &RealmView, id: &ComponentId) -> Result<(), Error> {
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn delete_component(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &ComponentId,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let audit = audit(actor, realm, Operation::Delete, id);
         let of = &realm.realm.id;
-        let was_there = self.write(async |tx| components::delete(&tx, of, id).await).await?;
-        if was_there { Ok(()) } else { Err(Error::NotFound("component")) }
+        self.write_audited(&audit, async |tx| {
+            if components::delete(&tx, of, id).await? { Ok(()) } else { Err(Error::NotFound("component")) }
+        })
+        .await
     }
 
     /// Checks a component, and makes or reads its key.

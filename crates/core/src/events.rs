@@ -6,12 +6,14 @@
 
 mod keep;
 mod queue;
+mod settings;
 
 pub(crate) use keep::prune;
 pub use keep::{AdminFilter, LONGEST_PAGE, write_behind};
+pub use settings::{EventSettingsInput, LISTENERS};
 use std::{cell::RefCell, collections::BTreeMap};
 
-use keyraft_model::{Event, Realm};
+use keyraft_model::{Event, EventType, Realm};
 pub use keyraft_store::events::{Filter, Stored};
 
 use crate::cache::Caches;
@@ -21,14 +23,6 @@ use crate::cache::Caches;
 pub struct Events {
     queue: std::sync::Arc<queue::Queue>,
     caches: std::sync::Arc<std::sync::OnceLock<std::sync::Arc<Caches>>>,
-}
-
-/// What a realm keeps when it does not say which kinds.
-static USUAL_KINDS: &str = include_str!("events/kinds.txt");
-
-/// The kinds that a realm keeps when it names none.
-pub fn usual_kinds() -> impl Iterator<Item = &'static str> {
-    USUAL_KINDS.lines()
 }
 
 impl Events {
@@ -60,7 +54,8 @@ impl Events {
 
     /// Records a success in `realm`, which most are: its event is made only where somebody reads such events, in the
     /// log or in the realm.
-    pub fn passed(&self, realm: &Realm, kind: &'static str, event: impl FnOnce() -> Event) {
+    pub fn passed(&self, realm: &Realm, kind: EventType, event: impl FnOnce() -> Event) {
+        let kind = kind.as_str();
         let is_read = tracing::enabled!(target: "keyraft::events", tracing::Level::DEBUG);
         if is_read || keep::keeps(realm, kind) {
             self.emit(&Event { kind: kind.to_owned(), ..event() });

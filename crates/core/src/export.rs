@@ -11,7 +11,8 @@ use keyraft_store::{
 use serde_json::{Value, json};
 
 use crate::{
-    Error,
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
     image::{ClientImage, RealmImage, Representation, UserImage},
 };
 
@@ -58,6 +59,39 @@ impl Options {
         Self { users: true, clients: true, roles_and_groups: true, secrets: Secrets::Clear };
 }
 
+/// The optional parts of a partial export.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PartialExport {
+    /// Clients and their service accounts. This also requires the permission to view clients.
+    pub clients: bool,
+    /// Roles and groups.
+    pub roles_and_groups: bool,
+}
+
+impl Core {
+    /// Exports a realm without its users, and with its secrets masked.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`], [`Error::Unavailable`].
+    pub async fn export_partially(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        parts: PartialExport,
+    ) -> Result<Representation, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let PartialExport { clients, roles_and_groups } = parts;
+        if clients {
+            actor.require(realm, Permission::ViewClients, Resource::Realm)?;
+        }
+        let image = read_without_users(&self.store, &realm.realm.realm).await?;
+        // The name may belong to another realm by now.
+        let image = image.filter(|image| image.parts.realm.id == realm.realm.id);
+        let options = Options { users: false, clients, roles_and_groups, secrets: Secrets::Masked };
+        representation(&image.ok_or(Error::NotFound("realm"))?, options)
+    }
+}
+
 /// Reads a whole realm into memory, from one snapshot. [`Pages`] reads users without holding them all.
 ///
 /// # Errors
@@ -70,11 +104,11 @@ pub async fn read(store: &Db, name: &str) -> Result<Option<RealmImage>, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn read_without_users(store: &Db, name: &str) -> Result<Option<RealmImage>, Error> {
+pub(crate) async fn read_without_users(store: &Db, name: &str) -> Result<Option<RealmImage>, Error> {
     read_with(store, name, People::Clients).await
 }
 
-/// As [`read_without_users`], in a transaction from which [`Pages`] then reads the users.
+/// Reads a realm with no users but its service accounts, in a transaction from which [`Pages`] then reads the users.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

@@ -308,7 +308,7 @@ async fn is_overridden(tx: &Tx, realm: &RealmId, flow: &FlowId) -> Result<bool, 
 async fn rebind(tx: &Tx, id: &RealmId, was: &str, is: &str) -> Result<(), FlowError> {
     let found = realms::find(tx, id).await?.ok_or(Error::NotFound("realm"))?;
     let mut realm = found.value;
-    if was == is || !(crate::brokers::rename_flow(&mut realm, was, is)? || realm.bound_flows().contains(&was))
+    if was == is || !(crate::brokers::rename_flow(&mut realm, was, is) || realm.bound_flows().contains(&was))
     {
         return Ok(());
     }

@@ -5,7 +5,7 @@ use keyraft_cluster::{
     handle,
     session::{Kind, Notes, UserSession},
 };
-use keyraft_model::{Event, Operation, UnixMs};
+use keyraft_model::{Event, EventType, Operation, UnixMs};
 
 use crate::{
     Core, Error, RealmView, UserRecord,
@@ -66,7 +66,7 @@ impl Core {
         ];
         self.events.emit(&Event {
             time: now,
-            kind: "IMPERSONATE".into(),
+            kind: EventType::Impersonate.to_string(),
             realm_id: realm.realm.id.clone(),
             user_id: Some(user.user.id.to_string()),
             session_id: Some(session.sid.clone()),

@@ -4,13 +4,13 @@
 //! passive: for as long again it verifies what it signed, and then it goes. Secrets stay, because offline tokens and sealed
 //! links hang on them; so does a key that somebody brought, because others may know it by heart.
 
-use keyraft_model::{Component, DurationMs, Realm, UnixMs, component::KEY_PROVIDER};
+use keyraft_model::{Component, DurationMs, Realm, UnixMs, component::KEY_PROVIDER, realm_attribute};
 use keyraft_store::{Error as StoreError, Versioned, components};
 
 use crate::{Core, Error, components::keys, overlay::invalid};
 
 /// The realm attribute that says after how many days a key is replaced. Without it none is.
-pub(crate) const DAYS: &str = "keyraft.rotateSigningKeysAfterDays";
+pub(crate) const DAYS: &str = realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS;
 
 /// Since when a key signs no more because another took its place, in Unix milliseconds: a member of its configuration.
 const PASSIVE_SINCE: &str = "keyraft.passiveSince";

@@ -33,20 +33,38 @@ impl Core {
     }
 
     /// The summaries of all realms, by name.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn list_realm_summaries(&self) -> Result<Vec<RealmSummary>, Error> {
+    pub(crate) async fn list_realm_summaries(&self) -> Result<Vec<RealmSummary>, Error> {
         Ok(realm_lists::summaries(&self.store).await?)
     }
 
-    /// Views of realms that are consecutive by name, without those that were deleted since they were listed.
+    /// The realms that the actor administers, by name, in non-empty pages for [`Self::list_realm_settings`].
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn list_realms(&self, actor: &Actor) -> Result<Vec<Vec<RealmSummary>>, Error> {
+        /// The number of realms whose settings are read at a time.
+        const PAGE: usize = 50;
+        // Pages are cut before filtering, because the settings are read by a range of names.
+        let administered = |page: &[RealmSummary]| -> Vec<_> {
+            page.iter().filter(|realm| actor.has_in(&realm.id, Permission::AnyAdmin)).cloned().collect()
+        };
+        let all = self.list_realm_summaries().await?;
+        Ok(all.chunks(PAGE).map(administered).filter(|page| !page.is_empty()).collect())
+    }
+
+    /// Views of the realms on a page whose settings the actor may view, without those deleted since they were listed.
     ///
     /// A view is only sure to have the realm's settings, default role and default groups. None is cached.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn list_realm_settings(&self, listed: &[RealmSummary]) -> Result<Vec<RealmView>, Error> {
+    pub async fn list_realm_settings(
+        &self,
+        actor: &Actor,
+        page: &[RealmSummary],
+    ) -> Result<Vec<RealmView>, Error> {
+        let listed: Vec<_> =
+            page.iter().filter(|realm| actor.has_in(&realm.id, Permission::ViewRealm)).collect();
         let (Some(first), Some(last)) = (listed.first(), listed.last()) else { return Ok(Vec::new()) };
         let mut found = realm_lists::settings(&self.store, &first.realm, &last.realm).await?;
         let mut views = Vec::with_capacity(listed.len());

@@ -1,57 +1,42 @@
-//! A realm's own texts, by locale: what its pages say instead of what they say otherwise.
+//! Changes a realm's overrides of the built-in texts. As in Keycloak, these operations have no admin events.
 
-use keyraft_model::{Realm, Rest};
-use serde_json::Value;
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    audit::Audit,
+    input::AttributesInput,
+    overlay::fits,
+};
 
-use crate::{Core, Error, RealmView, overlay::fits};
-
-/// Where a realm keeps them.
-const TEXTS: &str = "localizationTexts";
-
-/// Longest name of a locale, and of a text.
+/// The maximum length of a locale and of a message key.
 const MAX_NAME: usize = 255;
 
-/// The locales for which a realm has texts, by name.
-pub fn locales(realm: &Realm) -> Vec<&str> {
-    let mut locales: Vec<&str> = all(realm).into_iter().flat_map(Rest::keys).map(String::as_str).collect();
-    locales.sort_unstable();
-    locales
-}
-
-/// The texts of a locale.
-pub fn texts<'a>(realm: &'a Realm, locale: &str) -> Option<&'a Rest> {
-    all(realm)?.get(locale)?.as_object()
-}
-
-fn all(realm: &Realm) -> Option<&Rest> {
-    realm.rest.get(TEXTS)?.as_object()
-}
-
-/// The texts of a locale, to change; made if they are not there.
-fn texts_mut<'a>(realm: &'a mut Realm, locale: &str) -> Option<&'a mut Rest> {
-    let all = realm.rest.entry(TEXTS).or_insert_with(|| Rest::new().into());
-    all.as_object_mut()?.entry(locale).or_insert_with(|| Rest::new().into()).as_object_mut()
-}
-
 impl Core {
-    /// Adds texts to those of a locale: one of the same name is replaced, one that is nothing removed.
+    /// Adds or replaces texts of a locale. An entry without a value removes the text.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for a name that is too long.
-    pub async fn put_texts(&self, view: &RealmView, locale: &str, given: &Rest) -> Result<(), Error> {
+    /// [`Error::Denied`]; [`Error::Invalid`] for a locale or key that is too long.
+    pub async fn put_texts(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        locale: &str,
+        input: &AttributesInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
         fits("locale", locale, MAX_NAME)?;
-        for name in given.keys() {
-            fits("key", name, MAX_NAME)?;
+        for key in input.0.keys() {
+            fits("key", key, MAX_NAME)?;
         }
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            let texts = texts_mut(realm, locale);
-            let texts = texts.ok_or_else(|| Error::Internal("a realm's texts are no object".into()))?;
-            for (name, text) in given {
+        self.change_realm(&Audit::default(), view, |realm| {
+            let mut texts = realm.localization_texts(locale).unwrap_or_default();
+            for (key, text) in &input.0 {
                 match text {
-                    Value::Null => drop(texts.shift_remove(name)),
-                    text => drop(texts.insert(name.clone(), text.clone())),
-                }
+                    Some(text) => texts.insert(key.clone(), text.clone()),
+                    None => texts.shift_remove(key),
+                };
             }
+            realm.set_localization_texts(locale, Some(&texts));
             Ok(())
         })
         .await
@@ -60,13 +45,20 @@ impl Core {
     /// Removes a text.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn remove_text(&self, view: &RealmView, locale: &str, name: &str) -> Result<(), Error> {
-        let missing = Error::NotFound("localization text");
-        texts(&view.realm, locale).filter(|texts| texts.contains_key(name)).ok_or(missing)?;
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            let removed = texts_mut(realm, locale).and_then(|texts| texts.shift_remove(name));
-            removed.map(drop).ok_or(Error::NotFound("localization text"))
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn remove_text(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        locale: &str,
+        key: &str,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        self.change_realm(&Audit::default(), view, |realm| {
+            let mut texts = realm.localization_texts(locale).unwrap_or_default();
+            texts.shift_remove(key).ok_or(Error::NotFound("localization text"))?;
+            realm.set_localization_texts(locale, Some(&texts));
+            Ok(())
         })
         .await
     }
@@ -74,13 +66,13 @@ impl Core {
     /// Removes the texts of a locale.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn remove_texts(&self, view: &RealmView, locale: &str) -> Result<(), Error> {
-        texts(&view.realm, locale).ok_or(Error::NotFound("locale"))?;
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            let all = realm.rest.get_mut(TEXTS).and_then(Value::as_object_mut);
-            let removed = all.and_then(|all| all.shift_remove(locale));
-            removed.map(drop).ok_or(Error::NotFound("locale"))
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn remove_texts(&self, actor: &Actor, view: &RealmView, locale: &str) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        self.change_realm(&Audit::default(), view, |realm| {
+            realm.localization_texts(locale).ok_or(Error::NotFound("locale"))?;
+            realm.set_localization_texts(locale, None);
+            Ok(())
         })
         .await
     }

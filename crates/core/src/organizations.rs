@@ -6,19 +6,14 @@ mod invitations;
 mod representation;
 
 use keyraft_model::{
-    ClientScope, Group, GroupId, Membership, Operation, Organization, OrganizationId, ResourceType, Rest,
-    User, UserId,
+    ClientScope, Group, GroupId, IdentityProvider, Membership, Operation, Organization, OrganizationId,
+    ResourceType, Rest, User, UserId,
 };
 use keyraft_store::{
     Tx, Versioned,
     organizations::{self, MemberQuery},
     users,
 };
-use serde_json::json;
-
-pub use invitations::InvitationInput;
-pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
-pub use representation::{DomainInput, OrganizationInput, representation};
 
 use crate::{
     Core, Error, RealmView,
@@ -26,9 +21,13 @@ use crate::{
     audit::{Audit, IdPosition},
     brokers,
     input::Input,
-    overlay::{flag, invalid, text},
+    overlay::{invalid, text},
     roles::taken,
 };
+
+pub use invitations::InvitationInput;
+pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
+pub use representation::{DomainInput, OrganizationInput, representation};
 
 /// What a conflict of names is about.
 const WHAT: &str = "organization";
@@ -289,12 +288,7 @@ impl Core {
         organization: Option<&OrganizationId>,
     ) -> Result<(), Error> {
         self.change_realm(&Audit::default(), view, |realm| {
-            let found = brokers::find_mut(realm, alias)?.ok_or(Error::NotFound("identity provider"))?;
-            match organization {
-                Some(id) => drop(found.insert(OF_BROKER.into(), json!(id))),
-                None => drop(found.shift_remove(OF_BROKER)),
-            }
-            Ok(())
+            brokers::set_organization(realm, alias, organization)
         })
         .await
     }
@@ -333,17 +327,9 @@ async fn join(
     Ok(())
 }
 
-/// The member of an identity provider that names its organization.
-pub(crate) const OF_BROKER: &str = "organizationId";
-
-/// The id of the organization that an identity provider belongs to.
-pub fn of_broker(broker: &Rest) -> Option<&str> {
-    text(broker, OF_BROKER)
-}
-
 /// The identity providers of an organization, by alias.
-pub fn brokers_of<'a>(view: &'a RealmView, id: &'a OrganizationId) -> impl Iterator<Item = &'a Rest> {
-    brokers::all(&view.realm).into_iter().filter(move |broker| of_broker(broker) == Some(id.as_str()))
+pub fn brokers_of<'a>(view: &'a RealmView, id: &'a OrganizationId) -> impl Iterator<Item = IdentityProvider> {
+    brokers::all(&view.realm).into_iter().filter(move |broker| broker.belongs_to(id))
 }
 
 /// Every group that stands in an organization, at whatever depth.
@@ -367,5 +353,5 @@ pub fn are_asked_by(scope: &ClientScope) -> bool {
 
 /// Whether a realm has them switched on.
 pub fn are_on(view: &RealmView) -> bool {
-    flag(&view.realm.rest, "organizationsEnabled").unwrap_or(false)
+    view.realm.organizations_enabled()
 }

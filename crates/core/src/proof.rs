@@ -10,7 +10,7 @@ use keyraft_crypto::{
     otp::{Otp, OtpKind},
     password::{self, Hash, HashParameters},
 };
-use keyraft_model::{Credential, DurationMs, Event, UnixMs, User, UserId, credential_type, text};
+use keyraft_model::{Credential, DurationMs, Event, EventType, UnixMs, User, UserId, credential_type, text};
 
 use crate::{
     Core, Error, RealmView, UserRecord,
@@ -201,7 +201,7 @@ impl Core {
         error: &keyraft_crypto::Error,
     ) -> Error {
         self.events.emit(&Event {
-            kind: "LOGIN_ERROR".into(),
+            kind: EventType::LoginError.to_string(),
             realm_id: realm.realm.id.clone(),
             user_id: Some(user.id.to_string()),
             error: Some("credential_not_supported".into()),
@@ -356,14 +356,14 @@ impl Core {
     ) -> Result<(), Error> {
         let kind = match lockout {
             Lockout::None | Lockout::Unknown => return Ok(()),
-            Lockout::Temporary { .. } => "USER_DISABLED_BY_TEMPORARY_LOCKOUT",
+            Lockout::Temporary { .. } => EventType::UserDisabledByTemporaryLockout,
             Lockout::Permanent => {
                 self.lock_out_for_good(realm, user).await?;
-                "USER_DISABLED_BY_PERMANENT_LOCKOUT"
+                EventType::UserDisabledByPermanentLockout
             }
         };
         self.events.emit(&Event {
-            kind: kind.into(),
+            kind: kind.to_string(),
             realm_id: realm.realm.id.clone(),
             user_id: Some(user.to_string()),
             ip_address: Some(ip.to_owned()),

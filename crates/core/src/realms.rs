@@ -1,55 +1,95 @@
 //! Realms: making, changing and deleting them.
 
 mod check;
+mod input;
 mod patch;
 mod settings;
 
 use keyraft_cluster::{command::FenceScope, session::Kind};
-use keyraft_model::{Client, GroupId, Realm, Rest};
+pub use keyraft_model::secrets::MASKED;
+use keyraft_model::{Client, GroupId, Operation, Realm, ResourceType, Rest};
 use keyraft_store::{RolesOf, Tx, clients, realms, role_lists};
 
 use crate::{
     Core, Error, RealmView,
-    actor::{Actor, MASTER, Principal},
+    actor::{Actor, MASTER, Permission, Resource},
+    audit::Audit,
     authz,
     groups::may_join,
-    overlay::{fits, invalid, text, texts},
+    import::{self, preview::Preview},
+    input::Input as _,
+    overlay::{fits, invalid, text},
     policies::password::PasswordPolicy,
     roles::taken,
 };
 use check::{check, is_ssl_required, no_reserved};
+pub use input::{RealmDocument, RealmInput, RealmPatch};
 use settings::changed;
-pub(crate) use settings::settle_shared_emails;
-
-/// What reads back instead of a secret; coming in, it means "as it is".
-pub const MASKED: &str = "**********";
 
 /// Longest name of a realm.
 const MAX_NAME: usize = 255;
 
-/// Rejects a representation whose password policy is invalid or names a blacklist file that cannot be used.
-async fn check_password_policy(given: &Rest) -> Result<(), Error> {
-    let Some(line) = text(given, "passwordPolicy") else { return Ok(()) };
+/// A cache that an administrator can clear in Keycloak.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cache {
+    /// Realm settings, clients, roles and groups.
+    Realm,
+    /// Users.
+    User,
+    /// Public keys of clients and identity providers.
+    Keys,
+    /// Certificate revocation lists.
+    Crl,
+}
+
+impl Cache {
+    fn path(self) -> &'static str {
+        match self {
+            Self::Realm => "clear-realm-cache",
+            Self::User => "clear-user-cache",
+            Self::Keys => "clear-keys-cache",
+            Self::Crl => "clear-crl-cache",
+        }
+    }
+}
+
+/// Rejects a password policy that is invalid or names a blacklist file that cannot be used.
+async fn check_password_policy(line: Option<&str>) -> Result<(), Error> {
+    let Some(line) = line else { return Ok(()) };
     let rejected = |sentence: String| invalid("passwordPolicy", sentence);
     PasswordPolicy::parse(line).map_err(rejected)?.check_files().await.map_err(rejected)
 }
 
-/// Runs the checks of a settings update without storing it.
-pub(crate) fn check_update(view: &RealmView, given: &Rest) -> Result<(), Error> {
-    check(&changed(&view.realm, given)?, view)
+/// Checks the body of a realm update against a previewed realm, except for its flow bindings.
+///
+/// # Errors
+/// [`Error::Invalid`] with the admin API's message.
+pub fn check_update(preview: &Preview, body: &Rest) -> Result<(), Error> {
+    let mut body = body.clone();
+    body.retain(|name, value| !(name.ends_with("Flow") && value.is_string()));
+    let input = RealmInput::from_object(body)?;
+    if let Some(policy) = &input.password_policy {
+        PasswordPolicy::parse(policy).map_err(|rule| invalid("passwordPolicy", rule))?;
+    }
+    check(&changed(&preview.view.realm, &input)?, &preview.view)
 }
 
 impl Core {
-    /// Creates a realm from a representation, whole or in part, and gives its creator every role over it, unless
-    /// he has authority over all realms anyway. Returns its name.
+    /// Creates a realm and returns its name. Its creator gets the admin roles for it that they do not already hold.
+    ///
+    /// As in Keycloak, there is no admin event.
     ///
     /// # Errors
-    /// [`Error::Conflict`] (`new realm`), [`Error::Invalid`] with Keycloak's sentence or the path of what does not
-    /// fit.
-    pub async fn create_realm(&self, given: Rest, creator: &Principal) -> Result<String, Error> {
+    /// [`Error::Denied`]; [`Error::Conflict`] (`new realm`); [`Error::Invalid`] with Keycloak's message or the JSON path
+    /// of the invalid value.
+    pub async fn create_realm(&self, actor: &Actor, document: RealmDocument) -> Result<String, Error> {
+        if !actor.may_create_realms() {
+            return Err(Error::Denied("the caller may not create realms"));
+        }
+        let RealmDocument(given) = document;
         let name = text(&given, "realm").unwrap_or_default().to_owned();
         may_be_name(&name)?;
-        check_password_policy(&given).await?;
+        check_password_policy(text(&given, "passwordPolicy")).await?;
         if text(&given, "sslRequired").is_some_and(|value| !is_ssl_required(value)) {
             return Err(invalid("sslRequired", "Invalid value for sslRequired"));
         }
@@ -66,25 +106,25 @@ impl Core {
         }
         let now = self.sessions.view().await?.now();
         let created =
-            crate::import::create_realm_with(&self.store, &self.hasher, given, self.masked_secrets(), now)
-                .await;
+            import::create_realm_with(&self.store, &self.hasher, given, self.masked_secrets(), now).await;
         if let Err(Error::Conflict { .. }) = created {
             // Another caller was a moment earlier, or the id is another realm's.
             let is_name = realms::find_by_name(&self.store, &name).await?.is_some();
             return Err(if is_name { conflict() } else { Error::Conflict { what: "realm id", name } });
         }
         created?;
-        self.give_to_creator(&name, creator).await?;
+        self.give_to_creator(&name, actor).await?;
         Ok(name)
     }
 
-    /// Gives every role of `<realm>-realm` to whoever made the realm.
-    async fn give_to_creator(&self, name: &str, creator: &Principal) -> Result<(), Error> {
+    /// Grants the roles of `<realm>-realm` to the administrator who created the realm.
+    async fn give_to_creator(&self, name: &str, actor: &Actor) -> Result<(), Error> {
+        let Some(creator) = actor.auth_details() else { return Ok(()) };
         // Both changed with the new realm: its client's roles are new, and `admin` includes them.
         let master = self.realm(MASTER).await?.ok_or(Error::NotFound("realm master"))?;
         let Some(view) = self.realm(name).await? else { return Ok(()) };
-        let user = self.user(&master, &creator.user.user.id).await?;
-        let Some(user) = user.filter(|_| creator.realm.realm.id == master.realm.id) else { return Ok(()) };
+        let user = self.user(&master, &creator.user_id).await?;
+        let Some(user) = user.filter(|_| creator.realm_id == master.realm.id) else { return Ok(()) };
         let client = &view.realm.master_admin_client;
         let held: Vec<_> = authz::held_roles(&master, &user).iter().map(|role| role.id.clone()).collect();
         // `impersonation` is made after the creator got his roles, so that Keycloak never gives it.
@@ -97,24 +137,43 @@ impl Core {
         Ok(())
     }
 
-    /// Lays a representation over a realm's settings; attributes are replaced.
+    /// Changes the settings that the input has. Attributes are replaced as a whole.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when the new name is taken, [`Error::Invalid`] with Keycloak's sentence, [`Error::Denied`]
-    /// for a new default group that gives authority which the caller does not have.
-    pub async fn update_realm(&self, view: &RealmView, given: &Rest, actor: &Actor) -> Result<(), Error> {
-        self.update_realm_with(view, given, &|stored| changed(stored, given), actor).await
+    /// [`Error::Conflict`] if the new name is taken; [`Error::Invalid`] with Keycloak's message; [`Error::Denied`], also
+    /// for a new default group that grants permissions that the caller lacks.
+    pub async fn update_realm(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &RealmInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        let audit = actor.audit(view, Operation::Update, ResourceType::Realm, "").input(input);
+        self.update_settings(actor, &audit, view, input).await
     }
 
-    /// Validates and stores the settings that `change` makes of the stored ones by applying `given`.
-    async fn update_realm_with(
+    /// Validates and stores an update. The caller has checked the permission.
+    pub(crate) async fn update_settings(
         &self,
-        view: &RealmView,
-        given: &Rest,
-        change: &(dyn Fn(&Realm) -> Result<Realm, Error> + Sync),
         actor: &Actor,
+        audit: &Audit,
+        view: &RealmView,
+        input: &RealmInput,
     ) -> Result<(), Error> {
-        let name = text(given, "realm").unwrap_or(&view.realm.realm);
+        self.update_settings_with(actor, audit, view, input, &|stored| changed(stored, input)).await
+    }
+
+    /// Validates and stores the settings that `change` derives from the stored ones by applying `input`.
+    async fn update_settings_with(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        view: &RealmView,
+        input: &RealmInput,
+        change: &(dyn Fn(&Realm) -> Result<Realm, Error> + Sync),
+    ) -> Result<(), Error> {
+        let name = input.realm.as_deref().unwrap_or(&view.realm.realm);
         if name != view.realm.realm {
             if view.realm.realm == MASTER {
                 return Err(invalid("realm", "Can't rename master realm"));
@@ -130,11 +189,11 @@ impl Core {
             return Err(invalid("enabled", "Can't disable master realm"));
         }
         check(&wanted, view)?;
-        check_password_policy(given).await?;
-        let default_groups = default_groups(view, given, actor)?;
+        check_password_policy(input.password_policy.as_deref()).await?;
+        let default_groups = default_groups(view, input, actor)?;
         let id = &view.realm.id;
         let written = self
-            .write(async |tx| {
+            .write_audited(audit, async |tx| {
                 let found = realms::find(&tx, id).await?.ok_or(Error::NotFound("realm"))?;
                 let mut changed = change(&found.value)?;
                 // Two changes that are valid alone can be invalid together.
@@ -152,13 +211,15 @@ impl Core {
         written.map_err(|error| taken(error, "realm", name))
     }
 
-    /// Has every node forget what it knows of a realm, and read anew what it needs.
+    /// Drops everything that any node has cached of a realm. `cache` only decides the path of the admin event.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn read_anew(&self, view: &RealmView) -> Result<(), Error> {
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn clear_cache(&self, actor: &Actor, view: &RealmView, cache: Cache) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        let audit = actor.audit(view, Operation::Action, ResourceType::Realm, cache.path());
         let id = &view.realm.id;
-        self.write(async |tx| {
+        self.write_audited(&audit, async |tx| {
             realms::read_anew(&tx, id);
             Ok::<_, Error>(())
         })
@@ -170,7 +231,7 @@ impl Core {
     /// Reads, changes and writes a realm's settings in one transaction.
     pub(crate) async fn change_realm<T: Send + 'static>(
         &self,
-        audit: &crate::audit::Audit,
+        audit: &Audit,
         view: &RealmView,
         change: impl Fn(&mut Realm) -> Result<T, Error> + Send + Sync,
     ) -> Result<T, Error> {
@@ -184,12 +245,13 @@ impl Core {
         .await
     }
 
-    /// Deletes a realm; its rows follow in the background. Its sessions end, and so does the client that
-    /// stands for it in `master`.
+    /// Deletes a realm and its management client in `master`, and ends its sessions. Its rows are removed in the
+    /// background. There is no admin event.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for `master`, [`Error::NotFound`].
-    pub async fn delete_realm(&self, view: &RealmView) -> Result<(), Error> {
+    /// [`Error::Denied`]; [`Error::Invalid`] for `master`; [`Error::NotFound`].
+    pub async fn delete_realm(&self, actor: &Actor, view: &RealmView) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
         if view.realm.realm == MASTER {
             return Err(invalid("realm", "Can't remove master realm"));
         }
@@ -211,9 +273,13 @@ impl Core {
     }
 }
 
-/// The groups that a representation has new users join, if it says so.
-fn default_groups(view: &RealmView, given: &Rest, actor: &Actor) -> Result<Option<Vec<GroupId>>, Error> {
-    let Some(paths) = texts(given, "defaultGroups") else { return Ok(None) };
+/// Resolves the default groups of an update, if it has any.
+fn default_groups(
+    view: &RealmView,
+    input: &RealmInput,
+    actor: &Actor,
+) -> Result<Option<Vec<GroupId>>, Error> {
+    let Some(paths) = &input.default_groups else { return Ok(None) };
     let group = |path: &String| {
         let group = view.groups.find_by_path(path).map(|group| group.id.clone());
         let group = group.ok_or_else(|| invalid("defaultGroups", "Failed to update realm"))?;
@@ -229,7 +295,7 @@ fn default_groups(view: &RealmView, given: &Rest, actor: &Actor) -> Result<Optio
 ///
 /// # Errors
 /// [`Error::Invalid`] with Keycloak's sentence.
-pub fn may_be_name(name: &str) -> Result<(), Error> {
+fn may_be_name(name: &str) -> Result<(), Error> {
     if name.trim().is_empty() {
         return Err(invalid("realm", "Realm name cannot be empty"));
     }

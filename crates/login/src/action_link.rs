@@ -14,7 +14,7 @@ use keyraft_core::{
     flows::providers::Authenticator,
     required_actions::Action,
 };
-use keyraft_model::{UserId, action_id};
+use keyraft_model::{EventType, UserId, action_id};
 use keyraft_web::page::redirect;
 
 use crate::{
@@ -182,7 +182,7 @@ async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Er
         user.required_actions.retain(|action| action != action_id::VERIFY_EMAIL);
     })
     .await?;
-    journey.event("VERIFY_EMAIL", None, &[]);
+    journey.event(EventType::VerifyEmail, None, &[]);
     let user = &followed.user.user;
     // The tab may have gone on to another account, whose verification this link must not settle.
     let is_own_login =

@@ -3,6 +3,7 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, abuse_limits, flows::providers::Authenticator};
+use keyraft_model::EventType;
 use keyraft_web::{Fields, page::redirect};
 
 use crate::{
@@ -116,7 +117,7 @@ async fn answer(journey: &mut Journey, prompt: Prompt, form: &Fields) -> Result<
     let verified = authenticators::verify(journey, &prompt, form).await;
     if matches!(verified, Err(Error::RateLimited)) && prompt.authenticator != Authenticator::RegistrationForm
     {
-        journey.event("LOGIN_ERROR", Some(abuse_limits::EVENT_ERROR), &[]);
+        journey.event(EventType::LoginError, Some(abuse_limits::EVENT_ERROR), &[]);
     }
     verified
 }

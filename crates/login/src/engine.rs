@@ -10,6 +10,7 @@ mod finish;
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, flows::providers::Authenticator};
+use keyraft_model::EventType;
 
 use crate::{
     actions,
@@ -135,7 +136,7 @@ impl Journey {
     /// All that a mailed link asked for is done, and it was not this browser that asked: nobody is signed in.
     async fn end_here(&mut self, link: &FollowedLink) -> Result<Response, Error> {
         self.take_link().await?;
-        self.event("EXECUTE_ACTIONS", None, &[]);
+        self.event(EventType::ExecuteActions, None, &[]);
         self.forget_tab();
         let response = view::account_updated(self, link.redirect_uri.as_deref());
         Ok(self.with_cookies(response))

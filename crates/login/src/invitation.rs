@@ -13,6 +13,7 @@ use keyraft_core::{
     Error, RealmView,
     action_tokens::{ActionToken, Purpose, Unusable},
 };
+use keyraft_model::EventType;
 use keyraft_web::{Fields, RequestOrigin, page::redirect};
 
 use crate::{
@@ -46,7 +47,8 @@ pub(crate) async fn join(journey: Journey, followed: Followed) -> Result<Respons
     let (token, user) = (&followed.token, &followed.user);
     let organization = token.org_id.clone().unwrap_or_default();
     let told = [("org_id", organization.as_str())];
-    let refused = |error: &str| journey.event_about(Some(user), "INVITE_ORG_ERROR", Some(error), &told);
+    let refused =
+        |error: &str| journey.event_about(Some(user), EventType::InviteOrgError, Some(error), &told);
     if let Some(of) = realm.organizations.find(&organization)
         && user.user.membership(&organization).is_some()
     {
@@ -72,7 +74,7 @@ pub(crate) async fn join(journey: Journey, followed: Followed) -> Result<Respons
         }
         Err(error) => return Err(error),
     }
-    journey.event_about(Some(user), "INVITE_ORG", None, &told);
+    journey.event_about(Some(user), EventType::InviteOrg, None, &told);
     let account = format!("{}/account/", journey.browser.origin.issuer(&realm.realm));
     Ok(journey.with_cookies(redirect(StatusCode::FOUND, followed.back().unwrap_or(&account))))
 }

@@ -18,7 +18,7 @@ use keyraft_core::{
     required_actions::Action,
 };
 use keyraft_crypto::{digest, encoding};
-use keyraft_model::{CredentialSummary, UnixMs, UserId, credential_type};
+use keyraft_model::{CredentialSummary, EventType, UnixMs, UserId, credential_type};
 
 use crate::{
     auth_session::{Door, FollowedLink, Place, Tab, TabPlace},

@@ -7,7 +7,7 @@ use keyraft_core::{
     action_tokens::{ActionToken, Purpose},
     mail::{MailError, Message},
 };
-use keyraft_model::{DurationMs, Event};
+use keyraft_model::{DurationMs, Event, EventType};
 use keyraft_web::{
     extract::query_value,
     mail::{Letter, MailedLink},
@@ -53,7 +53,7 @@ fn with_key(url: &str, key: &str) -> String {
 /// Sends a letter now.
 pub(crate) async fn send(
     journey: &Journey,
-    kind: &str,
+    kind: EventType,
     user: &UserRecord,
     to: &str,
     letter: Letter,
@@ -68,7 +68,7 @@ pub(crate) async fn send(
 
 /// Counts, signs and sends a password reset link after the response, whose timing must not reveal the account.
 pub(crate) fn send_reset_later(journey: &Journey, user: &UserRecord, to: String, execution: &str) {
-    let kind = "SEND_RESET_PASSWORD";
+    let kind = EventType::SendResetPassword;
     let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
     let (sent_event, failed_event) = (event(journey, kind, user, true), event(journey, kind, user, false));
     let (token, lifespan) = token(journey, Purpose::ResetCredentials, user);
@@ -100,9 +100,9 @@ fn message(to: String, letter: Letter) -> Message {
     Message { to, subject: letter.subject, text: letter.text, html: letter.html }
 }
 
-fn event(journey: &Journey, kind: &str, user: &UserRecord, is_sent: bool) -> Event {
-    let kind = if is_sent { kind.to_owned() } else { format!("{kind}_ERROR") };
+fn event(journey: &Journey, kind: EventType, user: &UserRecord, is_sent: bool) -> Event {
+    let kind = if is_sent { kind } else { kind.error() };
     let error = (!is_sent).then_some("email_send_failed");
     let told = [("username", user.user.username.as_str())];
-    Event { time: journey.now, ..journey.made_event(Some(user), &kind, error, &told) }
+    Event { time: journey.now, ..journey.made_event(Some(user), kind, error, &told) }
 }

@@ -6,7 +6,7 @@ use crate::{Attributes, ClientUuid, RealmId, UnixMs, UserId};
 
 /// Something that happened at a door of a realm, as Keycloak's `EventRepresentation`.
 ///
-/// `kind` is Keycloak's event type (`LOGIN`, `CODE_TO_TOKEN_ERROR`); `error` its short error word.
+/// `kind` is the name of an [`EventType`](crate::EventType), and `error` is Keycloak's error code.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's EventRepresentation members by name")]

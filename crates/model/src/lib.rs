@@ -17,14 +17,20 @@ pub mod consent;
 pub mod credential;
 pub mod credential_type;
 pub mod event;
+mod event_settings;
+mod event_type;
 pub mod federated_identity;
 pub mod flow;
 pub mod group;
 pub mod id;
+mod identity_provider;
 pub mod initial_access;
+mod json_list;
+mod localization;
 mod names;
 pub mod organization;
 pub mod realm;
+pub mod realm_attribute;
 pub mod required_action;
 pub mod role;
 pub mod scope_attribute;
@@ -32,6 +38,7 @@ pub mod secrets;
 pub mod text;
 pub mod user;
 pub mod user_attribute;
+mod webauthn_policy;
 
 pub use admin_event::{Operation, ResourceType};
 pub use client::{Client, ProtocolMapper};
@@ -42,6 +49,8 @@ pub use component::Component;
 pub use consent::Consent;
 pub use credential::{Credential, CredentialSummary};
 pub use event::{AdminEvent, AuthDetails, Event};
+pub use event_settings::EventSettings;
+pub use event_type::EventType;
 pub use federated_identity::FederatedIdentity;
 pub use flow::{AuthenticatorConfig, Execution, Flow, Requirement};
 pub use group::Group;
@@ -49,13 +58,16 @@ pub use id::{
     ClientUuid, ComponentId, CredentialId, FlowId, GroupId, InvitationId, OrganizationId, RealmId, RoleId,
     ScopeId, UserId,
 };
+pub use identity_provider::{IdentityProvider, IdentityProviderMapper};
 pub use initial_access::InitialAccess;
+pub use json_list::JsonList;
 pub use organization::{Domain, Invitation, Membership, Organization};
 pub use realm::Realm;
 pub use required_action::RequiredAction;
 pub use role::Role;
 pub use secrets::Secrets;
 pub use user::User;
+pub use webauthn_policy::{WebAuthnPolicy, WebAuthnPolicyKind};
 
 /// Members of a representation that no field names: kept as they came.
 pub type Rest = serde_json::Map<String, serde_json::Value>;

@@ -3,7 +3,10 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Attributes, ClientUuid, DurationMs, GroupId, RealmId, Rest, RoleId, Secrets};
+use crate::{
+    Attributes, ClientUuid, DurationMs, GroupId, IdentityProvider, RealmId, Rest, RoleId, Secrets,
+    realm_attribute,
+};
 
 /// A realm's settings, as the members of Keycloak's `RealmRepresentation` that concern the realm itself.
 ///
@@ -107,7 +110,8 @@ pub struct Realm {
     /// In the realm `master`, the client whose roles are authority over this realm (`<realm>-realm`).
     #[serde(rename = "_masterAdminClient", skip_serializing_if = "ClientUuid::is_empty")]
     pub master_admin_client: ClientUuid,
-    /// What this release does not read but must give back.
+    /// The remaining fields, in the order and form in which they arrived. Code reads them only through typed accessors,
+    /// such as [`Self::event_settings`] and [`Self::identity_providers`].
     #[serde(flatten)]
     pub rest: Rest,
 }
@@ -133,7 +137,24 @@ impl Realm {
 
     /// The realm's own base URL (`frontendUrl`), which replaces the server's in everything that it makes.
     pub fn frontend_url(&self) -> Option<&str> {
-        self.attribute("frontendUrl")
+        self.attribute(realm_attribute::FRONTEND_URL)
+    }
+
+    /// Whether organizations are enabled (`organizationsEnabled`).
+    pub fn organizations_enabled(&self) -> bool {
+        self.is_on("organizationsEnabled")
+    }
+
+    /// Whether a field of `rest` is `true`.
+    pub(crate) fn is_on(&self, field: &str) -> bool {
+        self.rest.get(field).and_then(Value::as_bool) == Some(true)
+    }
+
+    /// Turns off the use of an email address as login or username if users can share one.
+    pub fn restrict_shared_emails(&mut self) {
+        if self.duplicate_emails_allowed {
+            (self.login_with_email_allowed, self.registration_email_as_username) = (false, false);
+        }
     }
 
     /// How long a user session may be idle.
@@ -179,9 +200,6 @@ fn either(remembered: bool, special: i64, normal: i64) -> i64 {
     if remembered { special.max(normal) } else { normal }
 }
 
-/// Members of a broker's `config` that are secrets.
-const BROKER_SECRETS: [&str; 2] = ["clientSecret", "signingKey"];
-
 /// Members of a federated user's credential that are secrets.
 const CREDENTIAL_SECRETS: [&str; 3] = ["secretData", "value", "hashedSaltedValue"];
 
@@ -204,8 +222,8 @@ impl Secrets for Realm {
             }
         }
         // Identity providers are kept for exports: what is a secret there is one here.
-        for broker in items(self.rest.get_mut("identityProviders")) {
-            for name in BROKER_SECRETS {
+        for broker in items(self.rest.get_mut(IdentityProvider::LIST)) {
+            for name in IdentityProvider::SECRETS {
                 if let Some(Value::String(secret)) = broker.pointer_mut(&format!("/config/{name}")) {
                     visit(&format!("identityProviders.{name}"), secret);
                 }

@@ -1,5 +1,8 @@
 //! Which members of an entity are secrets.
 
+/// The text that replaces a secret in a response. In a request, it stands for the stored secret.
+pub const MASKED: &str = "**********";
+
 /// Shows every secret of an entity to a visitor, so that the store can seal and open them in one place.
 ///
 /// The name is stable: it becomes part of what the seal is bound to.

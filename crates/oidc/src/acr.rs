@@ -5,7 +5,7 @@
 
 use indexmap::IndexMap;
 use keyraft_login::protocol::Finished;
-use keyraft_model::{Client, Realm, client_attribute};
+use keyraft_model::{Client, Realm, client_attribute, realm_attribute};
 use keyraft_wire::oauth::AuthorizationRequest;
 use serde::Deserialize;
 
@@ -17,7 +17,9 @@ struct Names(IndexMap<String, i64>);
 impl Names {
     /// Those of the client, else of the realm.
     fn of(realm: &Realm, client: &Client) -> Self {
-        let text = client.attribute(client_attribute::ACR_LOA_MAP).or_else(|| realm.attribute("acr.loa.map"));
+        let text = client
+            .attribute(client_attribute::ACR_LOA_MAP)
+            .or_else(|| realm.attribute(realm_attribute::ACR_LOA_MAP));
         let map: IndexMap<String, serde_json::Value> =
             text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
         let level = |value: &serde_json::Value| value.as_i64().or_else(|| value.as_str()?.parse().ok());

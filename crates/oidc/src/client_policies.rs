@@ -2,7 +2,7 @@
 
 use http::HeaderName;
 use keyraft_core::client_policies::{Context, Effects, Event, Parameters, Violation};
-use keyraft_model::Client;
+use keyraft_model::{Client, EventType};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::asked::Asked;
@@ -77,7 +77,13 @@ pub(crate) fn refusal(violation: &Violation) -> Refusal {
 }
 
 /// Emits the error event of type `kind`.
-pub(crate) fn emit(oidc: &Oidc, asked: &Asked, kind: &str, client_id: Option<&str>, violation: &Violation) {
+pub(crate) fn emit(
+    oidc: &Oidc,
+    asked: &Asked,
+    kind: EventType,
+    client_id: Option<&str>,
+    violation: &Violation,
+) {
     let mut event = told::event(asked, kind, client_id);
     event.error = Some(violation.error.to_owned());
     event.details.extend(violation.details());

@@ -5,29 +5,39 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
-use axum::response::{IntoResponse, Response};
+use axum::{
+    extract::State,
+    response::{IntoResponse, Response},
+};
 use http::{HeaderValue, StatusCode, header};
-use keyraft_cluster::View;
-use keyraft_cluster::session::Notes;
-use keyraft_core::client_policies::{self, Violation};
-use keyraft_core::{ClientView, eligibility};
-use keyraft_model::{Event, client_attribute};
+use keyraft_cluster::{View, session::Notes};
+use keyraft_core::{
+    ClientView,
+    client_policies::{self, Violation},
+    eligibility,
+};
+use keyraft_model::{Event, EventType, client_attribute};
 use keyraft_web::Form;
-use keyraft_wire::oauth::{ErrorCode, Params};
-use keyraft_wire::oidc::claims::{Claim, Claims};
+use keyraft_wire::{
+    oauth::{ErrorCode, Params},
+    oidc::claims::{Claim, Claims},
+};
 
-use crate::Oidc;
-use crate::asked::Asked;
-use crate::client_auth::{self, ClientAuthError};
-use crate::client_policies::PolicyCheck;
-use crate::live::{self, Dead, Live};
-use crate::mappers::{self, Target};
-use crate::notes;
-use crate::refusal::{Refusal, json};
-use crate::tokens::verify::{Kind, Token};
-use crate::tokens::{GrantedScopes, Moment, Subject, Use, sign};
-use crate::told::event;
+use crate::{
+    Oidc,
+    asked::Asked,
+    client_auth::{self, ClientAuthError},
+    client_policies::PolicyCheck,
+    live::{self, Dead, Live},
+    mappers::{self, Target},
+    notes,
+    refusal::{Refusal, json},
+    tokens::{
+        GrantedScopes, Moment, Subject, Use, sign,
+        verify::{Kind, Token},
+    },
+    told::event,
+};
 
 /// Why a question is not answered.
 #[derive(Debug, thiserror::Error)]
@@ -109,7 +119,7 @@ fn tell(oidc: &Oidc, asked: &Asked, params: &Params, answer: &Result<Option<Vec<
             return crate::client_policies::emit(
                 oidc,
                 asked,
-                "INTROSPECT_TOKEN_ERROR",
+                EventType::IntrospectTokenError,
                 client_id.as_deref(),
                 violation,
             );
@@ -122,7 +132,7 @@ fn tell(oidc: &Oidc, asked: &Asked, params: &Params, answer: &Result<Option<Vec<
         ) => Some("invalid_request".to_owned()),
         Err(error) => Some(error.to_string()),
     };
-    let kind = if error.is_some() { "INTROSPECT_TOKEN_ERROR" } else { "INTROSPECT_TOKEN" };
+    let kind = if error.is_some() { EventType::IntrospectTokenError } else { EventType::IntrospectToken };
     let event = || Event { error, ..event(asked, kind, client_auth::named(asked, params).as_deref()) };
     oidc.core.events.passed(&asked.realm.realm, kind, event);
 }

@@ -10,22 +10,26 @@ mod legacy;
 
 use std::sync::Arc;
 
-use axum::extract::State;
-use axum::response::{IntoResponse, Response};
+use axum::{
+    extract::State,
+    response::{IntoResponse, Response},
+};
 use http::{HeaderValue, StatusCode, header};
 use keyraft_cluster::session::UserSession;
 use keyraft_core::ClientView;
 use keyraft_login::identity;
-use keyraft_model::{Client, UnixMs, client_attribute};
+use keyraft_model::{Client, EventType, UnixMs, client_attribute};
 use keyraft_web::{CookieJar, Fields, Form, Query};
 use keyraft_wire::oauth::{ErrorCode, Params, RedirectUris, redirect_uri};
 
-use crate::Oidc;
-use crate::asked::Asked;
-use crate::pages::{self, Sentence};
-use crate::refusal::Refusal;
-use crate::tokens::verify::{Kind, Token};
-use crate::told::{details, event};
+use crate::{
+    Oidc,
+    asked::Asked,
+    pages::{self, Sentence},
+    refusal::Refusal,
+    tokens::verify::{Kind, Token},
+    told::{details, event},
+};
 
 pub(crate) use confirm::{confirm, confirm_directly};
 
@@ -78,7 +82,7 @@ impl LogoutError {
             }
             Self::NotConfirmed | Self::Plain | Self::Failure(_) => return,
         };
-        let mut event = event(asked, "LOGOUT_ERROR", client_id);
+        let mut event = event(asked, EventType::LogoutError, client_id);
         event.error = Some(word.to_owned());
         event.details = details([detail]);
         oidc.core.events.emit(&event);

@@ -14,7 +14,7 @@ use http::{Method, StatusCode};
 use keyraft_core::ClientView;
 use keyraft_core::client_policies::{Event, Parameters, Violation};
 use keyraft_crypto::{encoding, random};
-use keyraft_model::{DurationMs, Realm};
+use keyraft_model::{DurationMs, EventType, Realm, realm_attribute};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
 use serde::Serialize;
@@ -35,7 +35,7 @@ const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
 /// What proves who the client is, and is no part of what it asks.
 const PROOFS: [&str; 3] = ["client_secret", "client_assertion", "client_assertion_type"];
 /// The realm's attribute that says how many seconds a name is good for, and what it is without one.
-const LIFESPAN: (&str, i64) = ("parRequestUriLifespan", 60);
+const LIFESPAN: (&str, i64) = (realm_attribute::PAR_REQUEST_URI_LIFESPAN, 60);
 /// Marks a stored request that came as a request object. A plain request cannot have this parameter.
 const OBJECT_MARKER: &str = "request";
 /// A request of more bytes is refused.
@@ -208,7 +208,7 @@ fn check_policies(
     let effective = client_policies::effective(request);
     check.run(Event::PushedAuthorization(Parameters(&effective)), request.standard("scope")).map_err(
         |violation| {
-            let kind = "PUSHED_AUTHORIZATION_REQUEST_ERROR";
+            let kind = EventType::PushedAuthorizationRequestError;
             client_policies::emit(oidc, asked, kind, Some(&client.client.client_id), &violation);
             PushError::Policy(violation)
         },

@@ -13,7 +13,7 @@ use keyraft_cluster::command::{RevokeGrant, RevokedToken};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::ClientView;
 use keyraft_core::client_policies::{Event, Violation};
-use keyraft_model::{Client, DurationMs, UnixMs};
+use keyraft_model::{Client, DurationMs, EventType, UnixMs};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -85,12 +85,12 @@ impl RevocationError {
             Self::TokenType => ("invalid_token_type".to_owned(), true),
             Self::Policy(violation) => {
                 let client_id = client.map(|client| client.client_id.as_str());
-                return client_policies::emit(oidc, asked, "REVOKE_GRANT_ERROR", client_id, violation);
+                return client_policies::emit(oidc, asked, EventType::RevokeGrantError, client_id, violation);
             }
             Self::Plain | Self::RealmDisabled | Self::BearerOnly | Self::Failure(_) => return,
         };
         let reason = has_reason.then(|| self.to_string());
-        Refused { kind: "REVOKE_GRANT_ERROR", client, word, reason }.tell(oidc, asked, params);
+        Refused { kind: EventType::RevokeGrantError, client, word, reason }.tell(oidc, asked, params);
     }
 }
 
@@ -140,7 +140,7 @@ pub(crate) async fn revoke(State(oidc): State<Oidc>, asked: Asked, Form(form): F
 fn tell(oidc: &Oidc, asked: &Asked, client: &ClientView, revoked: &Revoked) {
     let (token, client) = (&revoked.token, &client.client);
     let id = token.text("jti").unwrap_or_default();
-    let mut event = event(asked, "REVOKE_GRANT", Some(&client.client_id));
+    let mut event = event(asked, EventType::RevokeGrant, Some(&client.client_id));
     let session = revoked.session.as_ref();
     event.user_id = session.map(|session| session.user.as_str()).or(token.text("sub")).map(str::to_owned);
     event.details = details([client_auth_method(client)]);

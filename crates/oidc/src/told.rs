@@ -1,15 +1,15 @@
 //! Events of requests that no login stands behind, in Keycloak's words.
 
-use keyraft_model::{Attributes, Client, Event};
+use keyraft_model::{Attributes, Client, Event, EventType};
 use keyraft_wire::oauth::Params;
 
 use crate::asked::Asked;
 use crate::{Oidc, client_auth};
 
 /// An event about a request: what it was, where it came from, and which client it names.
-pub(crate) fn event(asked: &Asked, kind: &str, client_id: Option<&str>) -> Event {
+pub(crate) fn event(asked: &Asked, kind: EventType, client_id: Option<&str>) -> Event {
     Event {
-        kind: kind.to_owned(),
+        kind: kind.to_string(),
         realm_id: asked.realm.realm.id.clone(),
         client_id: client_id.map(str::to_owned),
         ip_address: Some(asked.ip()),
@@ -34,7 +34,7 @@ pub(crate) fn client_auth_method(client: &Client) -> (&'static str, &str) {
 /// A request that was refused.
 pub(crate) struct Refused<'a> {
     /// The event's type.
-    pub(crate) kind: &'static str,
+    pub(crate) kind: EventType,
     /// The client, once it was recognised.
     pub(crate) client: Option<&'a Client>,
     /// The event's word for the error.

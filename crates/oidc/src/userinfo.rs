@@ -3,31 +3,38 @@
 //! Errors have no body: the challenge says it (RFC 6750 section 3). Unlike Keycloak's, it rejects the tokens of a
 //! disabled realm.
 
-use axum::body::Body;
-use axum::extract::State;
-use axum::response::{IntoResponse, Response};
+use axum::{
+    body::Body,
+    extract::State,
+    response::{IntoResponse, Response},
+};
 use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_cluster::session::Notes;
-use keyraft_core::ClientView;
-use keyraft_core::client_policies::{self, Violation};
-use keyraft_core::protection::Protected;
+use keyraft_core::{
+    ClientView,
+    client_policies::{self, Violation},
+    protection::Protected,
+};
 use keyraft_crypto::keys::Algorithm;
-use keyraft_model::{Event, client_attribute};
+use keyraft_model::{Event, EventType, client_attribute};
 use keyraft_web::Form;
-use keyraft_wire::oauth::{ErrorCode, Params, scope};
-use keyraft_wire::oidc::claims::{Claim, Object};
+use keyraft_wire::{
+    oauth::{ErrorCode, Params, scope},
+    oidc::claims::{Claim, Object},
+};
 
-use crate::Oidc;
-use crate::asked::Asked;
-use crate::client_policies::PolicyCheck;
-use crate::cors::{Cors, ForeignOrigin};
-use crate::dpop::{self, ProofError};
-use crate::live::{self, Dead, Live};
-use crate::protection::{self, Unprotected};
-use crate::refusal::{Refusal, json, no_store};
-use crate::tokens::verify::Kind;
-use crate::tokens::{GrantedScopes, Moment, Subject, TokenBuilder, Use, sign};
-use crate::told::{details, event};
+use crate::{
+    Oidc,
+    asked::Asked,
+    client_policies::PolicyCheck,
+    cors::{Cors, ForeignOrigin},
+    dpop::{self, ProofError},
+    live::{self, Dead, Live},
+    protection::{self, Unprotected},
+    refusal::{Refusal, json, no_store},
+    tokens::{GrantedScopes, Moment, Subject, TokenBuilder, Use, sign, verify::Kind},
+    told::{details, event},
+};
 
 /// Why nothing is told.
 #[derive(Debug, thiserror::Error)]
@@ -168,9 +175,13 @@ async fn respond(oidc: &Oidc, asked: &Asked, method: &Method, in_form: InForm<'_
                     details.extend(violation.details());
                     client_id = Some(client.as_str());
                 }
-                Event { error: Some(word.to_owned()), details, ..event(asked, "", client_id) }
+                Event {
+                    error: Some(word.to_owned()),
+                    details,
+                    ..event(asked, EventType::UserInfoRequestError, client_id)
+                }
             };
-            oidc.core.events.passed(&asked.realm.realm, "USER_INFO_REQUEST_ERROR", event);
+            oidc.core.events.passed(&asked.realm.realm, EventType::UserInfoRequestError, event);
             no_store(error.respond(asked, &cors))
         }
     }
@@ -234,9 +245,9 @@ async fn answer(
             ("signature_required", if is_signed(&live.client) { "true" } else { "false" }),
             ("username", live.user.user.username.as_str()),
         ]),
-        ..event(asked, "", Some(&live.client.client.client_id))
+        ..event(asked, EventType::UserInfoRequest, Some(&live.client.client.client_id))
     };
-    oidc.core.events.passed(&asked.realm.realm, "USER_INFO_REQUEST", event);
+    oidc.core.events.passed(&asked.realm.realm, EventType::UserInfoRequest, event);
     Ok(tell(oidc, asked, &live, scopes, view.now()).await?)
 }
 

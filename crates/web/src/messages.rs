@@ -10,8 +10,7 @@ mod format;
 
 use std::borrow::Cow;
 
-use keyraft_model::Realm;
-use serde_json::Value;
+use keyraft_model::{Attributes, Realm};
 
 use crate::extract::Locales;
 use crate::layout::Html;
@@ -23,7 +22,7 @@ pub use bundle::{Bundle, LOCALES};
 pub struct Messages {
     tag: String,
     bundle: &'static Bundle,
-    own: Option<serde_json::Map<String, Value>>,
+    own: Option<Attributes>,
 }
 
 /// What a realm says about languages.
@@ -67,7 +66,7 @@ impl Messages {
     /// The texts for a person who came to a realm with these wishes.
     pub fn for_locale(realm: &Realm, wishes: &Locales) -> Self {
         let tag = RealmLocales::of(realm).choose(wishes);
-        let own = realm.rest.get("localizationTexts").and_then(|texts| texts.get(tag)?.as_object().cloned());
+        let own = realm.localization_texts(tag);
         Self { tag: tag.to_owned(), bundle: Bundle::of(tag), own: own.filter(|texts| !texts.is_empty()) }
     }
 
@@ -151,7 +150,7 @@ impl Messages {
     }
 
     fn find(&self, key: &str) -> Option<&str> {
-        let own = self.own.as_ref().and_then(|texts| texts.get(key)?.as_str());
+        let own = self.own.as_ref().and_then(|texts| texts.get(key).map(String::as_str));
         own.or_else(|| self.bundle.find(key)).or_else(|| Bundle::of("en").find(key))
     }
 }

@@ -2,10 +2,9 @@
 
 use http::StatusCode;
 use keyraft_core::{
+    Error as CoreError,
     brokers::{self, discovery},
-    outbound::UrlSource,
 };
-use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, form::Form, json as body, key_files, reply::Reply};
 
@@ -15,7 +14,8 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
         let (Some(kind), Some(file)) = (form.text("providerId"), form.get("file")) else {
             return Err(Error::plain("HTTP 400 Bad Request"));
         };
-        return read(kind, file, None);
+        known(kind)?;
+        return Ok(Reply::Json(discovery::parse(kind, file).map_err(import_error)?.into()));
     }
     let given = cx.object("{*}")?;
     let text = |name: &str| body::text(&given, name).filter(|text| !text.is_empty());
@@ -23,9 +23,8 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
         return Err(Error::plain("HTTP 400 Bad Request"));
     };
     known(kind)?;
-    let document =
-        cx.core.outbound.get(address, UrlSource::Administrator).await.map_err(|_| Error::confused())?;
-    read(kind, &document, Some(address))
+    let config = cx.core.discover_broker_config(&cx.actor, &cx.realm, kind, address).await;
+    Ok(Reply::Json(config.map_err(import_error)?.into()))
 }
 
 fn known(kind: &str) -> Result<(), Error> {
@@ -36,20 +35,15 @@ fn known(kind: &str) -> Result<(), Error> {
     brokers::provider(kind).map(|_| ()).ok_or_else(Error::confused)
 }
 
-fn read(kind: &str, document: &[u8], address: Option<&str>) -> Result<Reply, Error> {
-    known(kind)?;
-    let mut config = body::Object::new();
-    if matches!(kind, "oidc" | "keycloak-oidc") {
-        let document: Value = serde_json::from_slice(document).map_err(|_| {
-            let cannot = "Cannot parse the JSON".to_owned();
-            Error::Described(StatusCode::INTERNAL_SERVER_ERROR, "invalid_request", cannot)
-        })?;
-        config = document.as_object().map(discovery::config).unwrap_or_default();
+/// Keycloak answers 500 if the metadata cannot be fetched or parsed.
+fn import_error(error: CoreError) -> Error {
+    match error {
+        CoreError::Invalid { field, rule } if field == "metadata" => {
+            Error::Described(StatusCode::INTERNAL_SERVER_ERROR, "invalid_request", rule)
+        }
+        CoreError::Invalid { .. } => Error::confused(),
+        other => other.into(),
     }
-    if let Some(address) = address {
-        config.insert("metadataDescriptorUrl".to_owned(), json!(address));
-    }
-    Ok(Reply::Json(config.into()))
 }
 
 /// `POST upload-certificate`: what a file of keys says.

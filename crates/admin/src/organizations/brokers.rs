@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{brokers, organizations};
-use keyraft_model::Rest;
+use keyraft_model::IdentityProvider;
 use serde_json::Value;
 
 use super::found;
@@ -17,10 +17,10 @@ pub(super) fn word(body: &[u8]) -> String {
 }
 
 /// The organization's provider of the path.
-pub(super) fn own<'a>(cx: &'a Context, sentence: &str) -> Result<&'a Rest, Error> {
+pub(super) fn own(cx: &Context, sentence: &str) -> Result<IdentityProvider, Error> {
     let organization = found(cx)?;
     let broker = brokers::find_by_alias_or_id(&cx.realm.realm, cx.parameter("alias"));
-    let own = broker.filter(|broker| organizations::of_broker(broker) == Some(organization.id.as_str()));
+    let own = broker.filter(|broker| broker.belongs_to(&organization.id));
     own.ok_or_else(|| Error::Message(StatusCode::NOT_FOUND, sentence.to_owned()))
 }
 
@@ -28,7 +28,7 @@ pub(super) fn own<'a>(cx: &'a Context, sentence: &str) -> Result<&'a Rest, Error
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
     let own = organizations::brokers_of(&cx.realm, &organization.id);
-    Ok(Reply::Json(own.map(|broker| Value::from(brokers::shown(broker, false))).collect()))
+    Ok(Reply::Json(own.map(|broker| Value::from(brokers::shown(&broker, false))).collect()))
 }
 
 /// `POST …`: the body is the alias or `internalId` of a provider of the realm, with quotes or without.
@@ -44,7 +44,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
 /// `GET …/{alias}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let broker = own(&cx, FOREIGN)?;
-    Ok(Reply::Json(brokers::shown(broker, false).into()))
+    Ok(Reply::Json(brokers::shown(&broker, false).into()))
 }
 
 /// `DELETE …/{alias}`.

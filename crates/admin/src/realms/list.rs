@@ -6,30 +6,27 @@ use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use keyraft_core::{
     Core,
-    actor::{MASTER, Permission, Privileges},
+    actor::{Actor, MASTER, Permission},
     lists::RealmSummary,
 };
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
 
-/// The number of realms that are read and sent at a time.
-const PAGE: usize = 50;
-
 /// `GET /admin/realms`: the realms that the caller administers, with their settings where the caller may view them.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
-    let permissions = cx.core.privileges(&cx.principal).await?;
+    let permissions = cx.actor.privileges();
     let own = &cx.principal.realm;
     let is_master = own.realm.realm == MASTER;
-    let all =
-        if is_master { cx.core.list_realm_summaries().await? } else { vec![RealmSummary::from(&*own.realm)] };
-    // Pages are cut before filtering, because the settings are read by a range of names.
-    let administered = |page: &[RealmSummary]| -> Vec<_> {
-        page.iter().filter(|realm| permissions.allows(&realm.id, Permission::AnyAdmin)).cloned().collect()
+    let pages = if is_master {
+        cx.core.list_realms(&cx.actor).await?
+    } else {
+        // The caller can only administer their own realm, which is cached.
+        cx.require(Permission::AnyAdmin)?;
+        vec![vec![RealmSummary::from(&*own.realm)]]
     };
-    let mut pages =
-        all.chunks(PAGE).map(administered).filter(|page| !page.is_empty()).collect::<Vec<_>>().into_iter();
+    let mut pages = pages.into_iter();
     let first = pages.next().ok_or_else(Error::forbidden)?;
     if brief || !is_master {
         let show = |realm: RealmSummary| match (permissions.allows(&realm.id, Permission::ViewRealm), brief) {
@@ -40,14 +37,14 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         return Ok(Reply::Json(first.into_iter().chain(pages.flatten()).map(show).collect()));
     }
     // The first page is read before the status is sent, so that an outage is a 503.
-    let first = whole(&cx.core, &permissions, &first).await?;
+    let first = whole(&cx.core, &cx.actor, &first).await?;
     if pages.len() == 0 {
         return Ok(Reply::Json(first.into()));
     }
-    let core = cx.core.clone();
+    let (core, actor) = (cx.core.clone(), cx.actor.clone());
     let rest = stream::iter(pages).then(move |page| {
-        let (core, permissions) = (core.clone(), permissions.clone());
-        async move { whole(&core, &permissions, &page).await }
+        let (core, actor) = (core.clone(), actor.clone());
+        async move { whole(&core, &actor, &page).await }
     });
     let mut separator = "";
     let elements = stream::iter([Ok(first)]).chain(rest).map_ok(move |page| {
@@ -64,14 +61,9 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 }
 
 /// The full representations of a page.
-async fn whole(
-    core: &Core,
-    permissions: &Privileges,
-    page: &[RealmSummary],
-) -> Result<Vec<Value>, keyraft_core::Error> {
-    let may_view = |realm: &RealmSummary| permissions.allows(&realm.id, Permission::ViewRealm);
-    let viewable: Vec<_> = page.iter().filter(|realm| may_view(realm)).cloned().collect();
-    let views = core.list_realm_settings(&viewable).await?;
+async fn whole(core: &Core, actor: &Actor, page: &[RealmSummary]) -> Result<Vec<Value>, keyraft_core::Error> {
+    let may_view = |realm: &RealmSummary| actor.privileges().allows(&realm.id, Permission::ViewRealm);
+    let views = core.list_realm_settings(actor, page).await?;
     let views: HashMap<_, _> = views.iter().map(|view| (&view.realm.id, view)).collect();
     let show = |realm: &RealmSummary| {
         if may_view(realm) {

@@ -6,7 +6,7 @@ use keyraft_core::{
     lists::RealmSummary,
     realms::MASKED,
 };
-use keyraft_model::{Realm, Secrets as _};
+use keyraft_model::{IdentityProvider, IdentityProviderMapper, Realm, Secrets as _, WebAuthnPolicy};
 use serde_json::{Value, json};
 
 use super::{Members, plain, put, put_some, role};
@@ -19,7 +19,7 @@ pub(crate) fn realm(view: &RealmView) -> Value {
     realm.visit_secrets(&mut |_, text| MASKED.clone_into(text));
     let mut shown = plain(&realm);
     let is_hidden = |name: &str, value: &Value| {
-        name == "localizationTexts" && value.as_object().is_some_and(Members::is_empty)
+        name == Realm::LOCALIZATION_TEXTS && value.as_object().is_some_and(Members::is_empty)
     };
     shown.retain(|name, value| !(name.starts_with('_') || is_hidden(name, value)));
     put(&mut shown, "smtpServer", json!(realm.smtp_server));
@@ -35,7 +35,7 @@ pub(crate) fn realm(view: &RealmView) -> Value {
 }
 
 /// Members that are kept with a realm, and that Keycloak shows to nobody here.
-const APART: [&str; 3] = ["identityProviders", "identityProviderMappers", Realm::FEDERATED_USERS];
+const APART: [&str; 3] = [IdentityProvider::LIST, IdentityProviderMapper::LIST, Realm::FEDERATED_USERS];
 
 /// What `briefRepresentation` shows of a realm.
 pub(crate) fn realm_brief(realm: &RealmSummary) -> Value {
@@ -59,8 +59,7 @@ pub(crate) fn realm_outline(realm: &Realm, by: &Actor) -> Value {
     put(&mut shown, "bruteForceProtected", realm.brute_force_protected);
     put(&mut shown, "supportedLocales", json!(realm.supported_locales.clone().unwrap_or_default()));
     put_some(&mut shown, "defaultLocale", realm.default_locale.clone());
-    let organizations = realm.rest.get("organizationsEnabled").and_then(Value::as_bool).unwrap_or(false);
-    put(&mut shown, "organizationsEnabled", organizations);
+    put(&mut shown, "organizationsEnabled", realm.organizations_enabled());
     shown.into()
 }
 
@@ -80,7 +79,7 @@ fn in_order(mut shown: Members) -> Members {
         moved.extend(shown.shift_remove(name).map(|value| (before, name.to_owned(), value)));
     }
     let passkeys: Vec<String> =
-        shown.keys().filter(|name| name.starts_with("webAuthnPolicy")).cloned().collect();
+        shown.keys().filter(|name| name.starts_with(WebAuthnPolicy::FIELD_PREFIX)).cloned().collect();
     for name in passkeys {
         moved.extend(shown.shift_remove(&name).map(|value| ("browserSecurityHeaders", name, value)));
     }

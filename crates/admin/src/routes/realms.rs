@@ -18,10 +18,10 @@ routes! {
     DELETE "~" ManageRealm => realms::delete;
     GET "~/admin-events" ViewEvents => events::list_admin;
     DELETE "~/admin-events" ManageEvents => events::clear_admin;
-    POST "~/clear-crl-cache" ManageRealm => realms::clear_caches;
-    POST "~/clear-keys-cache" ManageRealm => realms::clear_caches;
-    POST "~/clear-realm-cache" ManageRealm => realms::clear_caches;
-    POST "~/clear-user-cache" ManageRealm => realms::clear_caches;
+    POST "~/clear-crl-cache" ManageRealm => realms::clear_crl_cache;
+    POST "~/clear-keys-cache" ManageRealm => realms::clear_keys_cache;
+    POST "~/clear-realm-cache" ManageRealm => realms::clear_realm_cache;
+    POST "~/clear-user-cache" ManageRealm => realms::clear_user_cache;
     GET "~/components" ViewRealm => components::list;
     POST "~/components" ManageRealm => components::create;
     GET "~/components/{id}" ViewRealm => components::read;

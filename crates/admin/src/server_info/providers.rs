@@ -4,8 +4,12 @@
 //! a stock realm contains or that the admin API manages: mappers, required actions, identity and storage providers.
 
 use keyraft_core::{
-    brokers, client_policies, components, flows,
-    flows::catalog::{self as steps, Provider},
+    brokers, client_policies, components,
+    events::LISTENERS,
+    flows::{
+        self,
+        catalog::{self as steps, Provider},
+    },
     mappers,
     policies::password,
     settings::{self, registration_policies, required_actions, validators},
@@ -18,7 +22,6 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     components::{described, property},
-    events::LISTENERS,
     installation,
 };
 

@@ -2,23 +2,27 @@
 
 use std::collections::HashSet;
 
-use axum::extract::{Path, State};
-use axum::response::{IntoResponse as _, Response};
+use axum::{
+    extract::{Path, State},
+    response::{IntoResponse as _, Response},
+};
 use http::{HeaderMap, StatusCode};
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{Core, Error};
 use keyraft_login::identity;
-use keyraft_model::Event;
+use keyraft_model::{Event, EventType};
 use keyraft_oidc::Oidc;
-use keyraft_web::headers::ContentPolicy;
 use keyraft_web::{
-    Form, Notice, Page, Query, RequestId, RequestOrigin, Tone, csrf, device, failure, page, time,
+    Form, Notice, Page, Query, RequestId, RequestOrigin, Tone, csrf, device, failure, headers::ContentPolicy,
+    page, time,
 };
 
-use super::door::{Call, Visitor, password_address};
-use super::pages::{Device, DevicesPage};
-use super::rest::{MANAGES, READS_PROFILE};
-use super::{ALL_KINDS, DEVICES};
+use super::{
+    ALL_KINDS, DEVICES,
+    door::{Call, Visitor, password_address},
+    pages::{Device, DevicesPage},
+    rest::{MANAGES, READS_PROFILE},
+};
 
 /// More sessions than anybody can look at: the rest is ended by "Sign out all others".
 const SHOWN: usize = 50;
@@ -89,7 +93,7 @@ async fn end(
     for session in &ended {
         core.events.emit(&Event {
             time: now,
-            kind: "LOGOUT".into(),
+            kind: EventType::Logout.to_string(),
             realm_id: session.realm.clone(),
             user_id: Some(session.user.to_string()),
             session_id: Some(session.sid.clone()),

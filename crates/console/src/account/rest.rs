@@ -14,7 +14,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use keyraft_core::actor::{Actor, Principal};
 use keyraft_core::{Core, Error};
-use keyraft_model::Event;
+use keyraft_model::{Event, EventType};
 use keyraft_oidc::Oidc;
 use keyraft_oidc::bearer::{self, Bearer, BearerError};
 use keyraft_web::{Fields, Locales, Messages, RequestOrigin};
@@ -93,9 +93,9 @@ impl Refusal {
 
 impl Call {
     /// Records what the person did. The event's client is `account`, as in Keycloak.
-    fn event(&self, kind: &str, details: &[(&str, &str)]) {
+    fn event(&self, kind: EventType, details: &[(&str, &str)]) {
         self.core.events.emit(&Event {
-            kind: kind.to_owned(),
+            kind: kind.to_string(),
             realm_id: self.bearer.realm.realm.id.clone(),
             client_id: Some(ACCOUNT.to_owned()),
             user_id: Some(self.bearer.user.user.id.to_string()),

@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use keyraft_model::{DurationMs, Realm};
+use keyraft_model::{DurationMs, Realm, realm_attribute};
 
 use super::network::{self, Network};
 use crate::{Error, overlay::invalid};
 
-const PREFIX: &str = "keyraft.abuseLimits.";
+const PREFIX: &str = realm_attribute::ABUSE_LIMITS_PREFIX;
 /// Networks that no limit applies to.
 const EXEMPT: &str = "exemptNetworks";
 /// Networks whose addresses may stand for many users, so that only per-user limits apply.

@@ -1,9 +1,9 @@
 //! Prepares the `representation` of an admin event: fields in class order, defaults added, secrets masked.
 
-use keyraft_model::{Client, Component};
+use keyraft_model::{Client, Component, secrets::MASKED};
 use serde_json::{Map, Value, json};
 
-use crate::{json::ordered, realms::MASKED};
+use crate::json::ordered;
 
 /// Returns a value of that class as an admin event records it.
 pub(super) fn sanitize(body: &Value, class: &str) -> Value {

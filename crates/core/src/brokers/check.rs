@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
-use keyraft_model::Rest;
+use keyraft_model::IdentityProvider;
 use url::{Host, Url};
 
-use super::{config, provider};
+use super::{IdentityProviderInput, provider};
 use crate::{
     Error, RealmView,
-    overlay::{fits, invalid, text},
+    overlay::{fits, invalid},
 };
 
 /// Characters that no alias has: it stands in addresses.
@@ -48,30 +48,36 @@ pub(crate) fn unaddressable(alias: &str) -> Option<String> {
 ///
 /// # Errors
 /// [`Error::Invalid`]; [`Error::Internal`] for a flow that is not there.
-pub(super) fn all(view: &RealmView, given: &Rest, broker: &Rest) -> Result<(), Error> {
-    let alias = text(given, "alias").unwrap_or_default();
+pub(super) fn all(
+    view: &RealmView,
+    input: &IdentityProviderInput,
+    broker: &IdentityProvider,
+) -> Result<(), Error> {
+    let alias = input.alias.as_deref().unwrap_or_default();
     if let Some(fault) = unaddressable(alias) {
         return Err(invalid("reserved", fault));
     }
     fits("alias", alias, 255)?;
-    let kind = text(given, "providerId").unwrap_or("null");
+    let kind = input.provider_id.as_deref().unwrap_or("null");
     if provider(kind).is_none() {
         return Err(invalid("providerId", format!("Invalid identity provider id [{kind}]")));
     }
-    let config = config(broker);
     for (name, called) in URLS {
-        if let Some(address) = text(&config, name).filter(|address| !address.is_empty()) {
+        if let Some(address) = broker.config(name).filter(|address| !address.is_empty()) {
             url(view, address, called)?;
         }
     }
-    if kind == "oauth2" && text(&config, "userInfoUrl").is_none() {
+    if kind == "oauth2" && broker.config("userInfoUrl").is_none() {
         return Err(invalid("userInfoUrl", "User Info URL not provided"));
     }
-    if kind == "jwt-authorization-grant" && text(&config, "issuer").is_none() {
+    if kind == "jwt-authorization-grant" && broker.config("issuer").is_none() {
         return Err(invalid("issuer", "Issuer is required"));
     }
-    for name in ["firstBrokerLoginFlowAlias", "postBrokerLoginFlowAlias"] {
-        let named = text(given, name).filter(|flow| !flow.is_empty());
+    for (name, flow) in [
+        ("firstBrokerLoginFlowAlias", &input.first_broker_login_flow_alias),
+        ("postBrokerLoginFlowAlias", &input.post_broker_login_flow_alias),
+    ] {
+        let named = flow.as_deref().filter(|flow| !flow.is_empty());
         if let Some(flow) = named.filter(|flow| view.flow_by_alias(flow).is_none()) {
             return Err(Error::Internal(format!("{name}: there is no flow {flow:?}")));
         }

@@ -3,6 +3,13 @@
 use keyraft_model::Rest;
 use serde_json::{Value, json};
 
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    outbound::UrlSource,
+    overlay::invalid,
+};
+
 /// Members of the document, and where they stand in a configuration.
 const MEMBERS: [(&str, &str); 7] = [
     ("userinfo_endpoint", "userInfoUrl"),
@@ -14,8 +21,42 @@ const MEMBERS: [(&str, &str); 7] = [
     ("issuer", "issuer"),
 ];
 
+impl Core {
+    /// Fetches the metadata of an identity provider, and returns the configuration that it describes.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] with the field `fromUrl` if the request fails, or as [`parse`].
+    pub async fn discover_broker_config(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider_id: &str,
+        url: &str,
+    ) -> Result<Rest, Error> {
+        actor.require(realm, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let fetched = self.outbound.get(url, UrlSource::Administrator).await;
+        let document = fetched.map_err(|_| invalid("fromUrl", "The metadata could not be fetched"))?;
+        let mut config = parse(provider_id, &document)?;
+        config.insert("metadataDescriptorUrl".to_owned(), url.into());
+        Ok(config)
+    }
+}
+
+/// The configuration that a metadata document describes. It is empty unless the provider uses OpenID Connect.
+///
+/// # Errors
+/// [`Error::Invalid`] with the field `metadata` if the document is not JSON.
+pub fn parse(provider_id: &str, document: &[u8]) -> Result<Rest, Error> {
+    if !matches!(provider_id, "oidc" | "keycloak-oidc") {
+        return Ok(Rest::new());
+    }
+    let document: Value =
+        serde_json::from_slice(document).map_err(|_| invalid("metadata", "Cannot parse the JSON"))?;
+    Ok(document.as_object().map(config).unwrap_or_default())
+}
+
 /// What a document says, as Keycloak's configuration.
-pub fn config(document: &Rest) -> Rest {
+fn config(document: &Rest) -> Rest {
     let mut config = Rest::new();
     for (from, to) in MEMBERS {
         let text = document.get(from).and_then(Value::as_str).filter(|text| !text.is_empty());

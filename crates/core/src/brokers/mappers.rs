@@ -1,76 +1,89 @@
 //! Mappers of identity providers.
 
-use keyraft_model::{Realm, Rest};
-use serde_json::{Value, json};
+use keyraft_model::{IdentityProviderMapper, Operation, Realm, ResourceType, Rest};
 
-use super::{config, list, list_mut};
+use super::{IdentityProviderMapperInput, PATH, input::filled};
 use crate::{
     Core, Error, RealmView,
-    actor::Actor,
+    actor::{Actor, Permission, Resource},
+    audit::Audit,
     groups::may_join,
-    overlay::{fits, text},
+    input::Input as _,
+    overlay::fits,
 };
 
-/// Where a realm keeps them.
-pub(super) const MAPPERS: &str = "identityProviderMappers";
-
-/// The mappers of a provider.
-pub fn mappers_of<'a>(realm: &'a Realm, alias: &'a str) -> impl Iterator<Item = &'a Rest> {
-    list(realm, MAPPERS).filter(move |mapper| text(mapper, "identityProviderAlias") == Some(alias))
+/// The mappers of the identity provider with that alias.
+pub fn mappers_of<'a>(realm: &'a Realm, alias: &'a str) -> impl Iterator<Item = IdentityProviderMapper> {
+    realm.identity_provider_mappers().filter(move |mapper| mapper.belongs_to(alias))
 }
 
-/// The mapper of that id.
-pub fn find_mapper<'a>(realm: &'a Realm, id: &str) -> Option<&'a Rest> {
-    list(realm, MAPPERS).find(|mapper| text(mapper, "id") == Some(id))
+/// The mapper with that id.
+pub fn find_mapper(realm: &Realm, id: &str) -> Option<IdentityProviderMapper> {
+    realm.identity_provider_mappers().find(|mapper| !id.is_empty() && mapper.id == id)
 }
 
-/// Members of a mapper that a realm keeps.
-pub(super) fn stored(given: &Rest, id: &str) -> Rest {
-    let mut mapper = Rest::new();
-    mapper.insert("id".into(), json!(id));
-    for name in ["name", "identityProviderAlias", "identityProviderMapper"] {
-        mapper.extend(given.get(name).filter(|value| value.is_string()).map(|v| (name.into(), v.clone())));
+/// The mapper to store for an input. It gets a random id if the input has none.
+fn stored(input: &IdentityProviderMapperInput) -> IdentityProviderMapper {
+    IdentityProviderMapper {
+        id: input.id.clone().filter(|id| !id.is_empty()).unwrap_or_else(keyraft_crypto::random::uuid),
+        name: input.name.clone(),
+        identity_provider_alias: input.identity_provider_alias.clone(),
+        identity_provider_mapper: input.identity_provider_mapper.clone(),
+        config: Some(filled(input.config.as_ref())),
+        rest: Rest::new(),
     }
-    let mut config = config(given);
-    config.retain(|_, value| value.as_str().is_some_and(|value| !value.is_empty()));
-    mapper.insert("config".into(), config.into());
-    mapper
+}
+
+/// The form in which a mapper of a partial import is stored.
+///
+/// # Errors
+/// [`Error::Invalid`] for a field of the wrong type.
+pub(crate) fn imported_mapper(representation: Rest) -> Result<IdentityProviderMapper, Error> {
+    Ok(stored(&IdentityProviderMapperInput::from_object(representation)?))
+}
+
+/// The admin event for a change of the stored mapper with that id.
+fn audit(actor: &Actor, view: &RealmView, operation: Operation, id: &str) -> Result<Audit, Error> {
+    let mapper = find_mapper(&view.realm, id).ok_or(Error::NotFound("mapper"))?;
+    let path = format!("{PATH}/{}/mappers/{id}", mapper.identity_provider_alias.unwrap_or_default());
+    Ok(actor.audit(view, operation, ResourceType::IdentityProviderMapper, path))
 }
 
 impl Core {
-    /// Adds a mapper from Keycloak's `IdentityProviderMapperRepresentation`, and returns its id.
+    /// Creates a mapper and returns its id.
     ///
     /// # Errors
-    /// [`Error::Conflict`]: `broker mapper` when the name is taken, `row` when something is missing, as Keycloak's
-    /// database says it; [`Error::Denied`] for a role or group that the caller may not give.
+    /// [`Error::Conflict`]: `broker mapper` if the name or id is taken, and `row` for a missing field, as in Keycloak;
+    /// [`Error::Denied`], also for a role or group that grants permissions that the caller lacks.
     pub async fn add_broker_mapper(
         &self,
-        view: &RealmView,
-        given: &Rest,
         actor: &Actor,
+        view: &RealmView,
+        input: &IdentityProviderMapperInput,
     ) -> Result<String, Error> {
-        let needed = |name: &'static str| {
-            text(given, name).ok_or_else(|| Error::Conflict { what: "row", name: name.to_owned() })
-        };
-        let (name, alias) = (needed("name")?, needed("identityProviderAlias")?);
-        needed("identityProviderMapper")?;
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let missing = |field: &str| Error::Conflict { what: "row", name: field.to_owned() };
+        let name = input.name.as_deref().ok_or_else(|| missing("name"))?;
+        let alias =
+            input.identity_provider_alias.as_deref().ok_or_else(|| missing("identityProviderAlias"))?;
+        input.identity_provider_mapper.as_ref().ok_or_else(|| missing("identityProviderMapper"))?;
         fits("name", name, 255)?;
-        self.may_map_people(view, given, actor).await?;
-        let id = text(given, "id").filter(|id| !id.is_empty()).map(str::to_owned);
-        let id = id.unwrap_or_else(keyraft_crypto::random::uuid);
-        fits("id", &id, 36)?;
-        // TODO-AUDIT audit::made(&id);
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            let is_taken = mappers_of(realm, alias).any(|other| text(other, "name") == Some(name))
-                || find_mapper(realm, &id).is_some();
+        let mapper = stored(input);
+        self.may_map_people(view, &mapper, actor).await?;
+        fits("id", &mapper.id, 36)?;
+        let path = format!("{PATH}/{alias}/mappers");
+        let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProviderMapper, path);
+        self.change_realm(&audit.created(&mapper.id).input(input), view, |realm| {
+            let is_taken = mappers_of(realm, alias).any(|other| other.name == mapper.name)
+                || find_mapper(realm, &mapper.id).is_some();
             if is_taken {
                 return Err(Error::Conflict { what: "broker mapper", name: name.to_owned() });
             }
-            list_mut(realm, MAPPERS)?.push(stored(given, &id).into());
+            realm.identity_provider_mappers_mut().push(&mapper);
             Ok(())
         })
         .await?;
-        Ok(id)
+        Ok(mapper.id)
     }
 
     /// Replaces a mapper.
@@ -79,28 +92,31 @@ impl Core {
     /// [`Error::NotFound`]; [`Error::Denied`] as in [`Core::add_broker_mapper`].
     pub async fn update_broker_mapper(
         &self,
+        actor: &Actor,
         view: &RealmView,
         id: &str,
-        given: &Rest,
-        actor: &Actor,
+        input: &IdentityProviderMapperInput,
     ) -> Result<(), Error> {
-        self.may_map_people(view, given, actor).await?;
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            let found = list_mut(realm, MAPPERS)?.iter_mut().find(|mapper| mapper["id"] == id);
-            *found.ok_or(Error::NotFound("mapper"))? = stored(given, id).into();
-            Ok(())
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let mapper = IdentityProviderMapper { id: id.to_owned(), ..stored(input) };
+        self.may_map_people(view, &mapper, actor).await?;
+        let audit = audit(actor, view, Operation::Update, id)?.input(input);
+        self.change_realm(&audit, view, |realm| {
+            let is_replaced = realm.identity_provider_mappers_mut().replace(|old| old.id == id, &mapper);
+            if is_replaced { Ok(()) } else { Err(Error::NotFound("mapper")) }
         })
         .await
     }
 
-    /// Removes a mapper.
+    /// Deletes a mapper.
     ///
     /// # Errors
-    /// [`Error::NotFound`].
-    pub async fn remove_broker_mapper(&self, view: &RealmView, id: &str) -> Result<(), Error> {
-        find_mapper(&view.realm, id).ok_or(Error::NotFound("mapper"))?;
-        self.change_realm(&crate::audit::Audit::default() /* TODO-AUDIT */, view, |realm| {
-            list_mut(realm, MAPPERS)?.retain(|mapper| mapper["id"] != id);
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn remove_broker_mapper(&self, actor: &Actor, view: &RealmView, id: &str) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let audit = audit(actor, view, Operation::Delete, id)?;
+        self.change_realm(&audit, view, |realm| {
+            realm.identity_provider_mappers_mut().remove(|mapper| mapper.id == id);
             Ok(())
         })
         .await
@@ -110,11 +126,10 @@ impl Core {
     pub(crate) async fn may_map_people(
         &self,
         view: &RealmView,
-        given: &Rest,
+        mapper: &IdentityProviderMapper,
         actor: &Actor,
     ) -> Result<(), Error> {
-        let config = config(given);
-        let named = |name: &str| config.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
+        let named = |name: &str| mapper.config(name).filter(|text| !text.is_empty());
         if let Some(name) = named("role")
             && let Some(role) = self.role_by_spelling(view, name).await?
             && !actor.may_grant(view, &role)

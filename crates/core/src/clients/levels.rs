@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_model::{Client, Flow, client_attribute};
+use keyraft_model::{Client, Flow, client_attribute, realm_attribute};
 use serde_json::Value;
 
 use super::rules::{Judged, refuse};
@@ -20,7 +20,9 @@ pub(super) fn judge(realm: &RealmView, client: &Client) -> Vec<Judged> {
     let Some(own) = read(own) else {
         return vec![refuse(MAP, "Invalid client configuration (ACR-LOA map) for client")];
     };
-    let of_realm = || realm.realm.attributes.get(MAP).and_then(|map| read(map)).unwrap_or_default();
+    let of_realm = || {
+        realm.realm.attributes.get(realm_attribute::ACR_LOA_MAP).and_then(|map| read(map)).unwrap_or_default()
+    };
     let names = if own.is_empty() { of_realm() } else { own };
     let mut steps = vec!["1".to_owned()];
     if let Some(flow) = realm.flows.iter().find(|flow| flow.alias == realm.realm.browser_flow) {

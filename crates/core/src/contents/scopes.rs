@@ -1,6 +1,6 @@
 //! The built-in client scopes.
 
-use keyraft_model::text::lower;
+use keyraft_model::{realm_attribute, text::lower};
 use serde_json::{Value, json};
 
 use super::{
@@ -15,7 +15,7 @@ pub(crate) const OFFLINE_ACCESS: &str = "offline_access";
 const SERVICE_ACCOUNT: &str = "service_account";
 
 /// The attribute by which a representation with client scopes of its own asks for the built-in ones too.
-const WITH_BUILT_IN_SCOPES: &str = "CreateDefaultClientScopes";
+const WITH_BUILT_IN_SCOPES: &str = realm_attribute::CREATE_DEFAULT_CLIENT_SCOPES;
 
 /// A client's lists of default and optional client scopes, each with the realm's list that it starts from.
 const LISTS: [(&str, &str); 2] = [

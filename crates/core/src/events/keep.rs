@@ -2,15 +2,18 @@
 
 use std::time::Duration;
 
-use keyraft_model::{AdminEvent, Event, Realm, RealmId, UnixMs};
+use keyraft_model::{AdminEvent, Event, EventType, Operation, Realm, ResourceType, UnixMs, realm_attribute};
 use keyraft_store::{
     admin_events,
     events::{self, Filter, Place, Stored},
 };
-use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::{Core, Error, loops::Pulse};
+use crate::{
+    Core, Error, RealmView,
+    actor::{Actor, Permission, Resource},
+    loops::Pulse,
+};
 
 /// Events written in one transaction.
 const BATCH: usize = 200;
@@ -26,22 +29,16 @@ pub const LONGEST_PAGE: usize = 100;
 
 /// Whether a realm keeps events of that kind.
 pub(super) fn keeps(realm: &Realm, kind: &str) -> bool {
-    if !realm.events_enabled {
-        return false;
-    }
-    match realm.rest.get("enabledEventTypes").and_then(Value::as_array) {
-        Some(kinds) if !kinds.is_empty() => kinds.iter().any(|named| named == kind),
-        _ => super::usual_kinds().any(|usual| usual == kind),
-    }
+    realm.events_enabled && realm.event_settings().enabled_event_types.contains(&kind)
 }
 
 /// Which of an administrator's events to read; an empty list or text is no condition.
 #[derive(Clone, Debug, Default)]
 pub struct AdminFilter {
     /// `CREATE`, `UPDATE`, `DELETE`, `ACTION`.
-    pub operations: Vec<String>,
+    pub operations: Vec<Operation>,
     /// Kinds of resources.
-    pub resources: Vec<String>,
+    pub resources: Vec<ResourceType>,
     /// A path with `*` or `%` for any text and `_` for any sign.
     pub path: String,
     /// The caller's realm, by id.
@@ -63,10 +60,9 @@ pub struct AdminFilter {
 impl AdminFilter {
     fn fits(&self, event: &AdminEvent) -> bool {
         let is = |wanted: &str, held: &str| wanted.is_empty() || wanted == held;
-        let among = |wanted: &[String], held: &String| wanted.is_empty() || wanted.contains(held);
         let by = &event.auth_details;
-        among(&self.operations, &event.operation_type)
-            && among(&self.resources, &event.resource_type)
+        is_among(&self.operations, Operation::from_name(&event.operation_type))
+            && is_among(&self.resources, ResourceType::from_name(&event.resource_type))
             && is(&self.realm, by.realm_id.as_str())
             && is(&self.client, by.client_id.as_str())
             && is(&self.user, by.user_id.as_str())
@@ -74,6 +70,11 @@ impl AdminFilter {
             && (self.path.is_empty()
                 || event.resource_path.as_ref().is_some_and(|path| is_like(&self.path, path)))
     }
+}
+
+/// Whether a stored value passes a filter. An empty filter also passes a value that this release does not know.
+fn is_among<T: PartialEq>(wanted: &[T], stored: Option<T>) -> bool {
+    wanted.is_empty() || stored.is_some_and(|stored| wanted.contains(&stored))
 }
 
 /// Whether a text fits a pattern: `*` and `%` stand for any text, `_` for any sign.
@@ -101,74 +102,79 @@ fn is_like(pattern: &str, text: &str) -> bool {
 }
 
 impl Core {
-    /// Events of a realm that fit, `kinds` among them (none: every kind), the first `first` left out, at most `max`.
-    /// What this node recorded before is among them.
+    /// A page of the user events that match `filter` and have one of the types `kinds`, or any type if it is empty.
+    /// Events that this node emitted before the call are included.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_events(
         &self,
-        realm: &RealmId,
+        actor: &Actor,
+        realm: &RealmView,
         filter: Filter,
-        kinds: &[String],
-        first: usize,
-        max: usize,
+        kinds: &[EventType],
+        (first, max): (usize, usize),
     ) -> Result<Vec<Stored>, Error> {
+        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
         self.events_written().await;
         let filter = match kinds {
-            [kind] => Filter { kind: kind.clone(), ..filter },
+            [kind] => Filter { kind: kind.to_string(), ..filter },
             _ => filter,
         };
         let (mut found, mut place) = (Vec::new(), Some(Place::start(filter.ascending)));
         let wanted = first.saturating_add(max);
         while let Some(after) = place.filter(|_| found.len() < wanted) {
-            let (page, end) = events::list(&self.store, realm, &filter, &after, PAGE).await?;
-            let fits = |stored: &Stored| kinds.is_empty() || kinds.contains(&stored.event.kind);
+            let (page, end) = events::list(&self.store, &realm.realm.id, &filter, &after, PAGE).await?;
+            let fits = |stored: &Stored| is_among(kinds, EventType::from_name(&stored.event.kind));
             found.extend(page.into_iter().filter(fits));
             place = end;
         }
         Ok(found.into_iter().skip(first).take(max).collect())
     }
 
-    /// What administrators changed in a realm, as far as it fits.
+    /// A page of the admin events that match `filter`.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_admin_events(
         &self,
-        realm: &RealmId,
+        actor: &Actor,
+        realm: &RealmView,
         filter: &AdminFilter,
-        first: usize,
-        max: usize,
+        (first, max): (usize, usize),
     ) -> Result<Vec<AdminEvent>, Error> {
+        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
         let times = (filter.from.unwrap_or(i64::MIN), filter.to.unwrap_or(i64::MAX));
         let (mut found, mut place) = (Vec::new(), Some(Place::start(filter.ascending)));
         let wanted = first.saturating_add(max);
         while let Some(after) = place.filter(|_| found.len() < wanted) {
             let (page, end) =
-                admin_events::list(&self.store, realm, times, filter.ascending, &after, PAGE).await?;
+                admin_events::list(&self.store, &realm.realm.id, times, filter.ascending, &after, PAGE)
+                    .await?;
             found.extend(page.into_iter().filter(|event| filter.fits(event)));
             place = end;
         }
         Ok(found.into_iter().skip(first).take(max).collect())
     }
 
-    /// Deletes all events of a realm.
+    /// Deletes all user events of a realm.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn clear_events(&self, realm: &RealmId) -> Result<(), Error> {
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn clear_events(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
         self.events_written().await;
-        events::delete_before(&self.store, realm, UnixMs(i64::MAX)).await?;
+        events::delete_before(&self.store, &realm.realm.id, UnixMs(i64::MAX)).await?;
         Ok(())
     }
 
-    /// Deletes what is kept of administrators' changes in a realm.
+    /// Deletes all admin events of a realm.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn clear_admin_events(&self, realm: &RealmId) -> Result<(), Error> {
-        admin_events::delete_before(&self.store, realm, UnixMs(i64::MAX)).await?;
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn clear_admin_events(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
+        admin_events::delete_before(&self.store, &realm.realm.id, UnixMs(i64::MAX)).await?;
         Ok(())
     }
 
@@ -247,12 +253,12 @@ async fn settled(core: &Core, next: Vec<(Instant, Event)>) -> Result<Vec<Stored>
 
 /// How long a realm keeps events, in seconds; none: for ever.
 fn expiration(realm: &Realm) -> Option<i64> {
-    realm.rest.get("eventsExpiration").and_then(Value::as_i64).filter(|secs| *secs > 0)
+    realm.event_settings().events_expiration.filter(|secs| *secs > 0)
 }
 
 /// How long a realm keeps what administrators changed, in seconds; none: for ever.
 fn admin_expiration(realm: &Realm) -> Option<i64> {
-    realm.attribute("adminEventsExpiration")?.parse().ok().filter(|secs| *secs > 0)
+    realm.attribute(realm_attribute::ADMIN_EVENTS_EXPIRATION)?.parse().ok().filter(|secs| *secs > 0)
 }
 
 /// Deletes events that are older than their realms keep them.

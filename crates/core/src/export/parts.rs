@@ -4,12 +4,13 @@ use std::collections::HashSet;
 
 use keyraft_model::{
     Component, GroupId, OrganizationId, Rest, Role, RoleId, Secrets as _, User, component::KEY_PROVIDER,
+    secrets::MASKED,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{Labels, Secrets, object};
-use crate::{Error, brokers, image::RealmImage, organizations::of_broker, realms::MASKED};
+use crate::{Error, brokers, image::RealmImage};
 
 /// Configuration of generated keys that goes with the key.
 const OF_KEYS: [&str; 3] = ["certificate", "kid", "keyUse"];
@@ -22,15 +23,13 @@ pub(super) fn settings(image: &RealmImage, secrets: Secrets) -> Result<Rest, Err
     if secrets == Secrets::Masked {
         realm.visit_secrets(&mut |_, text| MASKED.clone_into(text));
     }
-    let mut members = object(&realm)?;
-    let brokers = members.get_mut("identityProviders").and_then(Value::as_array_mut);
-    for broker in brokers.into_iter().flatten().filter_map(Value::as_object_mut) {
-        // Whose it is stands with its organization.
-        broker.shift_remove("organizationId");
+    realm.identity_providers_mut().edit(|broker| {
+        // An export lists the link under the organization.
+        broker.organization_id = None;
         let types = json!(brokers::types(broker));
-        broker.entry("types").or_insert(types);
-    }
-    Ok(members)
+        broker.rest.entry("types").or_insert(types);
+    });
+    object(&realm)
 }
 
 /// Organizations with their members, groups and identity providers.
@@ -45,12 +44,9 @@ pub(super) fn organizations(
         let mut members = object(one)?;
         let own = users.iter().filter(|entry| entry.user.membership(&one.id).is_some());
         let people: Vec<_> = own.map(|entry| member(&entry.user, &entry.groups, &one.id, labels)).collect();
-        let own = brokers.iter().filter(|broker| of_broker(broker) == Some(one.id.as_str()));
+        let own = brokers.iter().filter(|broker| broker.belongs_to(&one.id));
         let providers: Vec<_> = own
-            .map(|broker| {
-                let enabled = broker.get("enabled").and_then(Value::as_bool).unwrap_or(true);
-                json!({"alias": brokers::alias(broker), "enabled": enabled, "config": {}})
-            })
+            .map(|broker| json!({"alias": broker.alias, "enabled": broker.is_enabled(), "config": {}}))
             .collect();
         let groups = children(image, labels, Some(&one.id.as_str().into()), 0);
         for (name, list) in [("members", people), ("identityProviders", providers), ("groups", groups)] {

@@ -5,12 +5,7 @@ use keyraft_model::UnixMs;
 use keyraft_store::{Db, Isolation, realms};
 
 use super::{IfThere, Prepared, Progress, Report, files::Source, make_room, prepare, users, write};
-use crate::{
-    Error,
-    bootstrap::{self, FirstAdmin},
-    contents::MASTER,
-    image::RealmImage,
-};
+use crate::{Error, contents::MASTER, image::RealmImage};
 
 /// Realms that are checked and built, apart from their streamed users, and of which nothing is written yet.
 #[derive(Debug)]
@@ -19,8 +14,10 @@ pub struct Batch<'a> {
     hasher: &'a Hasher,
     /// Each realm, or the report that it is skipped.
     realms: Vec<Result<Prepared, Report>>,
-    fresh_master: Option<RealmImage>,
-    has_first_admin: bool,
+    /// A new `master` to write first, if there is none and the batch brings none.
+    pub(crate) fresh_master: Option<RealmImage>,
+    /// The value for [`Imported::has_first_admin`].
+    pub(crate) has_first_admin: bool,
     if_there: IfThere,
 }
 
@@ -70,27 +67,10 @@ impl<'a> Batch<'a> {
         Ok(Self { hasher, realms, fresh_master: None, has_first_admin: false, if_there })
     }
 
-    /// Sees to a `master` to govern from: the one that is brought, the one that is there, or a fresh one.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`] where `first` does not fit; [`Error::Busy`]; [`Error::Unavailable`].
-    pub async fn govern(
-        &mut self,
-        store: &Db,
-        hasher: &Hasher,
-        first: &FirstAdmin,
-        now: UnixMs,
-    ) -> Result<(), Error> {
-        let brought = self.realms.iter_mut().flatten().find(|one| one.report.realm == MASTER);
-        if let Some(master) = brought {
-            // Streamed users are not service accounts, so such a realm has its own administrators.
-            self.has_first_admin =
-                master.stream.is_none() && bootstrap::adopt(&mut master.image, hasher, first, now).await?;
-        } else if !exists(store, MASTER).await? {
-            self.fresh_master = Some(bootstrap::fresh_master(hasher, first, now).await?);
-            self.has_first_admin = true;
-        }
-        Ok(())
+    /// The `master` realm that the batch brings, and whether more of its users are streamed.
+    pub(crate) fn master_mut(&mut self) -> Option<(&mut RealmImage, bool)> {
+        let master = self.realms.iter_mut().flatten().find(|one| one.report.realm == MASTER)?;
+        Some((&mut master.image, master.stream.is_some()))
     }
 
     /// Writes all of it in one transaction.

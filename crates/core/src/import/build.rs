@@ -1,6 +1,6 @@
 //! From a complete representation to a realm: names become ids, and what does not fit is refused with its path.
 
-use keyraft_model::{Client, Realm, Role, ScopeId, UnixMs};
+use keyraft_model::{Client, Realm, Role, ScopeId, UnixMs, realm_attribute};
 use serde_json::json;
 
 use super::{
@@ -75,7 +75,7 @@ pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImag
     users::add_service_accounts(&mut image.users, &image.clients, &names, joins, now);
     image.parts.realm = settings(given)?;
     crate::brokers::assign_ids(&mut image.parts.realm);
-    crate::realms::settle_shared_emails(&mut image.parts.realm);
+    image.parts.realm.restrict_shared_emails();
     image.parts.realm.default_role = default_role;
     image.parts.realm.default_groups = default_groups;
     check_doors(&image, &names)?;
@@ -88,17 +88,14 @@ fn settings(mut given: Representation) -> Result<Realm, Error> {
     for map in ["attributes", "smtpServer", "browserSecurityHeaders"] {
         texts_in(&mut given, map);
     }
-    for (attribute, member) in [
-        ("oauth2DeviceCodeLifespan", "oauth2DeviceCodeLifespan"),
-        ("oauth2DevicePollingInterval", "oauth2DevicePollingInterval"),
-    ] {
+    for attribute in [realm_attribute::DEVICE_CODE_LIFESPAN, realm_attribute::DEVICE_POLLING_INTERVAL] {
         // Exports say these twice; the attribute is what Keycloak reads.
         let said: Option<i64> = given
             .get("attributes")
             .and_then(|map| map[attribute].as_str())
             .and_then(|text| text.parse().ok());
         if let Some(said) = said {
-            given.insert(member.into(), json!(said));
+            given.insert(attribute.into(), json!(said));
         }
     }
     let mut realm: Realm = entity(given, "$")?;

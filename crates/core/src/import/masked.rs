@@ -5,11 +5,11 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use keyraft_crypto::random;
-use keyraft_model::{Client, Realm, Rest, component::KEY_PROVIDER};
+use keyraft_model::{Client, Realm, Rest, component::KEY_PROVIDER, secrets::MASKED};
 use serde_json::Value;
 
 use super::clients::SECRET_CHARS;
-use crate::{Core, realms::MASKED};
+use crate::Core;
 
 /// The treatment of a masked secret.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

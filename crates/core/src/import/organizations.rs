@@ -1,6 +1,6 @@
 //! Organizations, whose members are named in them.
 
-use keyraft_model::{Group, Organization};
+use keyraft_model::{Group, IdentityProvider, Organization};
 use serde_json::Value;
 
 use super::{
@@ -56,9 +56,12 @@ pub(super) fn build(
 
 /// Has an identity provider of the representation name its organization. Says whether it is there.
 fn link(given: &mut Representation, alias: &str, organization: &Organization) -> bool {
-    let brokers = given.get_mut("identityProviders").and_then(Value::as_array_mut);
-    let found = brokers.into_iter().flatten().find(|broker| broker["alias"] == alias);
-    let Some(Value::Object(broker)) = found else { return false };
-    broker.insert("organizationId".into(), organization.id.as_str().into());
-    true
+    let mut is_found = false;
+    IdentityProvider::list_in(given).edit(|broker| {
+        if !is_found && broker.alias == alias {
+            broker.organization_id = Some(organization.id.clone());
+            is_found = true;
+        }
+    });
+    is_found
 }

@@ -7,18 +7,24 @@ mod check;
 mod plan;
 mod write;
 
-use keyraft_model::{Client, ClientUuid, Group, Rest, Role, RoleId, UserId};
+use keyraft_model::{
+    Client, ClientUuid, Group, IdentityProvider, IdentityProviderMapper, Operation, ResourceType, Rest, Role,
+    RoleId, UserId, secrets::MASKED,
+};
 use serde_json::Value;
 
 use super::{Progress, hash_passwords, masked};
 use crate::{
     Core, Error, RealmView,
-    actor::Actor,
+    actor::{Actor, Permission, Resource},
     image::{ClientImage, UserImage},
     json,
     overlay::text,
-    realms::MASKED,
 };
+
+/// A `PartialImportRepresentation`: clients, roles, groups, users and identity providers, as in an export file.
+#[derive(Clone, Debug, Default)]
+pub struct PartialImport(pub Rest);
 
 /// What to do with what is there already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,8 +100,8 @@ struct Built {
     roles: Vec<Role>,
     groups: Vec<Group>,
     users: Vec<UserImage>,
-    brokers: Vec<Rest>,
-    broker_mappers: Vec<Rest>,
+    brokers: Vec<IdentityProvider>,
+    broker_mappers: Vec<IdentityProviderMapper>,
 }
 
 /// A refusal with the sentence that Keycloak has for it.
@@ -104,23 +110,24 @@ fn there(sentence: String) -> Error {
 }
 
 impl Core {
-    /// Imports what a `PartialImportRepresentation` holds, and says what became of each thing.
+    /// Imports the resources of a document and returns the outcome for each. Each added or replaced one has an admin event.
     ///
     /// # Errors
     /// [`Error::Conflict`] (`partial import`) with Keycloak's sentence for what is there; [`Error::Denied`];
     /// [`Error::Invalid`] with the path of what does not fit; [`Error::NotFound`] for a client that roles are of.
     pub async fn import_partially(
         &self,
-        view: &RealmView,
-        given: &Rest,
-        if_exists: IfExists,
         actor: &Actor,
+        view: &RealmView,
+        document: &PartialImport,
+        if_exists: IfExists,
     ) -> Result<Vec<Done>, Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
         let now = self.sessions.view().await?.now();
-        let all_clients = self.list_clients(view, None, 0, None).await?;
+        let all_clients = keyraft_store::clients::list(&self.store, &view.realm.id, None, 0, None).await?;
         let client_id_of: Vec<(String, ClientUuid)> =
-            all_clients.into_iter().map(|client| (client.client_id, client.id)).collect();
-        let mut given = given.clone();
+            all_clients.into_iter().map(|client| (client.value.client_id, client.value.id)).collect();
+        let mut given = document.0.clone();
         json::strip_nulls(&mut given);
         let mut masks = masked::in_realm(&mut given, self.masked_secrets());
         let plan = self.plan(view, &given, if_exists, &client_id_of).await?;
@@ -132,8 +139,9 @@ impl Core {
         let policy = view.realm.password_policy.as_deref();
         hash_passwords(&self.hasher, policy, &mut built.users, now, &Progress::default()).await?;
         let done = done(&plan, &built, &client_id_of);
-        // TODO-AUDIT audit::several(done.iter().filter_map(told));
-        let written = self.write(async |tx| write::all(&tx, view, &plan, &built).await).await;
+        let audit = actor.audit(view, Operation::Create, ResourceType::Realm, "partialImport");
+        let audit = audit.for_each(done.iter().filter_map(admin_event));
+        let written = self.write_audited(&audit, async |tx| write::all(&tx, view, &plan, &built).await).await;
         written.map_err(|error: Error| match error {
             Error::Conflict { what: "row", .. } => there("Duplicate resource error".to_owned()),
             other => other,
@@ -183,11 +191,11 @@ fn done(plan: &Plan, built: &Built, client_id_of: &[(String, ClientUuid)]) -> Ve
         tell(planned.replaces.is_some(), "CLIENT_ROLE", &called, id.unwrap_or_default(), &planned.given);
     }
     for (planned, stored) in plan.brokers.iter().zip(&built.brokers) {
-        let id = of(stored, "internalId");
+        let id = stored.internal_id.clone().unwrap_or_default();
         tell(planned.replaces.is_some(), "IDP", &of(&planned.given, "alias"), id, &planned.given);
     }
     for (planned, stored) in plan.broker_mappers.iter().zip(&built.broker_mappers) {
-        let id = of(stored, "id");
+        let id = stored.id.clone();
         tell(planned.replaces.is_some(), "IDP_MAPPER", &of(&planned.given, "name"), id, &planned.given);
     }
     for planned in &plan.groups {
@@ -218,12 +226,11 @@ fn done_client<'a>(
     came.map(|entry| &entry.client.id).or_else(there)
 }
 
-/// The event of something that was made or replaced: operation, path, what came.
-#[allow(dead_code, clippy::allow_attributes, reason = "TMP")] // TODO-AUDIT
-fn told(done: &Done) -> Option<(&'static str, String, Value)> {
+/// The operation type, path and representation of the admin event for an imported resource.
+fn admin_event(done: &Done) -> Option<(Operation, String, Value)> {
     let operation = match done.action {
-        Action::Added => "CREATE",
-        Action::Overwritten => "UPDATE",
+        Action::Added => Operation::Create,
+        Action::Overwritten => Operation::Update,
         Action::Skipped => return None,
     };
     let at = match done.kind {

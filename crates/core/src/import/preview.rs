@@ -14,14 +14,13 @@ use crate::{
     overlay::{invalid, objects, text},
     passwords,
     policies::password::PasswordPolicy,
-    realms,
 };
 
 /// The realm that an import would make of a representation, without its RSA keys and clear-text passwords.
 pub struct Preview {
     /// The report that the import would print.
     pub report: Report,
-    view: RealmView,
+    pub(crate) view: RealmView,
 }
 
 impl Preview {
@@ -33,19 +32,6 @@ impl Preview {
         skip_costly_parts(&mut given);
         let (image, report) = Box::pin(super::image(hasher, given, now, &Progress::default())).await?;
         Ok(Self { report, view: RealmView::of(image.parts) })
-    }
-
-    /// Checks the body of a realm update, except for its flow bindings.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`] with the admin API's message.
-    pub fn check_settings(&self, body: &Rest) -> Result<(), Error> {
-        if let Some(policy) = text(body, "passwordPolicy") {
-            PasswordPolicy::parse(policy).map_err(|rule| invalid("passwordPolicy", rule))?;
-        }
-        let mut body = body.clone();
-        body.retain(|name, value| !(name.ends_with("Flow") && value.is_string()));
-        realms::check_update(&self.view, &body)
     }
 
     /// Checks a complete client, except for its flow overrides.
@@ -66,7 +52,7 @@ impl Preview {
     pub fn check_identity_provider(&self, body: &Rest) -> Result<(), Error> {
         let mut body = body.clone();
         body.retain(|name, _| !name.ends_with("FlowAlias"));
-        brokers::imported(&self.view, &body).map(drop)
+        brokers::imported(&self.view, body).map(drop)
     }
 }
 

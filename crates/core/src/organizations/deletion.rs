@@ -7,7 +7,7 @@ use keyraft_store::{
     groups, organizations, realms, users,
 };
 
-use super::{WHAT, of_broker};
+use super::WHAT;
 use crate::{
     Core, Error, RealmView,
     actor::{Actor, Permission, Resource},
@@ -80,7 +80,7 @@ async fn run(
     }
     if next.is_none() {
         let mut found = realms::find(tx, realm).await?.ok_or(Error::NotFound("realm"))?;
-        if brokers::release(&mut found.value, |broker| of_broker(broker) == Some(id.as_str()))? {
+        if brokers::release(&mut found.value, id) {
             realms::update(tx, &found.value, found.ver).await?;
         }
         // The organization's id is the parent of its top-level groups.

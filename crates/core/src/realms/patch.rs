@@ -3,32 +3,33 @@
 //! An update resets some settings that it omits and replaces others as a group, so the patch is completed with their
 //! stored values.
 
-use keyraft_model::{Realm, Rest};
+use keyraft_model::{Operation, Realm, ResourceType, Rest, WebAuthnPolicy, realm_attribute};
 use serde_json::{Value, json};
 
 use super::{
-    MASKED,
+    MASKED, RealmInput, RealmPatch,
     settings::{APART, changed},
 };
 use crate::{
     Core, Error, RealmView,
-    actor::Actor,
+    actor::{Actor, Permission, Resource},
     contents::default_settings,
+    input::Input,
     merge_patch::{difference, fields, merge, removed, require_kept, without},
 };
 
 /// The fields that an update derives from the attribute of the same name unless they are given.
 const BACKED_BY_ATTRIBUTES: [&str; 6] = [
-    "oauth2DeviceCodeLifespan",
-    "oauth2DevicePollingInterval",
-    "clientSessionIdleTimeout",
-    "clientSessionMaxLifespan",
-    "clientOfflineSessionIdleTimeout",
-    "clientOfflineSessionMaxLifespan",
+    realm_attribute::DEVICE_CODE_LIFESPAN,
+    realm_attribute::DEVICE_POLLING_INTERVAL,
+    realm_attribute::CLIENT_SESSION_IDLE_TIMEOUT,
+    realm_attribute::CLIENT_SESSION_MAX_LIFESPAN,
+    realm_attribute::CLIENT_OFFLINE_SESSION_IDLE_TIMEOUT,
+    realm_attribute::CLIENT_OFFLINE_SESSION_MAX_LIFESPAN,
 ];
 
 /// The prefixes of the fields that an update takes as a group.
-const POLICIES: [&str; 2] = ["otpPolicy", "webAuthnPolicy"];
+const POLICIES: [&str; 2] = ["otpPolicy", WebAuthnPolicy::FIELD_PREFIX];
 
 /// The one map that an update merges.
 const HEADERS: &str = "browserSecurityHeaders";
@@ -38,17 +39,27 @@ impl Core {
     ///
     /// # Errors
     /// As [`Core::update_realm`].
-    pub async fn patch_realm(&self, view: &RealmView, patch: &Rest, actor: &Actor) -> Result<(), Error> {
+    pub async fn patch_realm(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        patch: &RealmPatch,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        let RealmPatch(patch) = patch;
         require_kept(patch, "realm")?;
-        let update = as_update(&view.realm, patch)?;
-        self.update_realm_with(view, &update, &|stored| patched(stored, patch), actor).await
+        let input = RealmInput::from_object(as_update(&view.realm, patch)?)?;
+        let audit =
+            actor.audit(view, Operation::Update, ResourceType::Realm, "").patch(RealmInput::CLASS, patch);
+        self.update_settings_with(actor, &audit, view, &input, &|stored| patched(stored, patch)).await
     }
 }
 
 fn patched(stored: &Realm, patch: &Rest) -> Result<Realm, Error> {
     let update = as_update(stored, patch)?;
+    let input = RealmInput::from_object(update.clone())?;
     let gone = removed(patch).filter(|name| !update.contains_key(*name) && !APART.contains(name));
-    let mut realm = changed(&without(stored, &gone.collect::<Vec<_>>())?, &update)?;
+    let mut realm = changed(&without(stored, &gone.collect::<Vec<_>>())?, &input)?;
     // An update also copies fields that the patch does not name to attributes.
     let is_wanted = |name: &str| update["attributes"].get(name).is_some() || patch.contains_key(name);
     realm.attributes.retain(|name, _| !BACKED_BY_ATTRIBUTES.contains(&name.as_str()) || is_wanted(name));

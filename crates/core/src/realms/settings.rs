@@ -3,13 +3,18 @@
 use std::hash::Hash;
 
 use indexmap::IndexSet;
-use keyraft_model::{Attributes, Realm, Rest};
+use keyraft_model::{
+    Attributes, IdentityProvider, IdentityProviderMapper, Realm, Rest, WebAuthnPolicy, WebAuthnPolicyKind,
+    realm_attribute,
+};
 use serde_json::{Value, json};
 
-use super::MASKED;
+use super::{MASKED, RealmInput};
 use crate::{
-    Error, mail,
-    overlay::{flag, invalid, overlay, text},
+    Error,
+    input::Input as _,
+    mail,
+    overlay::{invalid, overlay},
     policies::password::PasswordPolicy,
 };
 
@@ -41,8 +46,8 @@ pub(super) const APART: [&str; 45] = [
     "applicationScopeMappings",
     "protocolMappers",
     "components",
-    "identityProviders",
-    "identityProviderMappers",
+    IdentityProvider::LIST,
+    IdentityProviderMapper::LIST,
     "authenticationFlows",
     "authenticatorConfig",
     "requiredActions",
@@ -59,7 +64,7 @@ pub(super) const APART: [&str; 45] = [
     "codeSecret",
     "social",
     "socialProviders",
-    "localizationTexts",
+    Realm::LOCALIZATION_TEXTS,
     "scimApiEnabled",
     "verifiableCredentialsEnabled",
     "passwordCredentialGrantAllowed",
@@ -67,57 +72,49 @@ pub(super) const APART: [&str; 45] = [
 
 /// Attributes that every realm has, with their first values: a change that does not name one brings it back.
 const LASTING: [(&str, &str); 7] = [
-    ("cibaBackchannelTokenDeliveryMode", "poll"),
-    ("cibaExpiresIn", "120"),
-    ("cibaAuthRequestedUserHint", "login_hint"),
-    ("oauth2DeviceCodeLifespan", "600"),
-    ("oauth2DevicePollingInterval", "5"),
-    ("parRequestUriLifespan", "60"),
-    ("cibaInterval", "5"),
+    (realm_attribute::CIBA_TOKEN_DELIVERY_MODE, "poll"),
+    (realm_attribute::CIBA_EXPIRES_IN, "120"),
+    (realm_attribute::CIBA_USER_HINT, "login_hint"),
+    (realm_attribute::DEVICE_CODE_LIFESPAN, "600"),
+    (realm_attribute::DEVICE_POLLING_INTERVAL, "5"),
+    (realm_attribute::PAR_REQUEST_URI_LIFESPAN, "60"),
+    (realm_attribute::CIBA_INTERVAL, "5"),
 ];
 
-/// How members of the policies for passkeys begin: as a second factor, and instead of a password.
-const PASSKEYS: &str = "webAuthnPolicy";
-const PASSWORDLESS: &str = "webAuthnPolicyPasswordless";
-
-/// What such a policy says where it says nothing.
-const NOT_SPECIFIED: &str = "not specified";
-
-/// A stored realm under a representation.
+/// Applies an update to a stored realm.
 ///
 /// # Errors
-/// [`Error::Invalid`] with Keycloak's sentence.
-pub(super) fn changed(current: &Realm, given: &Rest) -> Result<Realm, Error> {
-    let mut given = given.clone();
-    settle_policies(&mut given);
-    crate::settings::aliases::apply(&mut given, Some(&current.attributes))?;
-    let mut realm: Realm = overlay(current, &given, &APART)?;
-    settle_attributes(&mut realm, &given)?;
+/// [`Error::Invalid`] with Keycloak's message.
+pub(super) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Error> {
+    let mut fields = input.to_object();
+    settle_policies(&mut fields, input);
+    crate::settings::aliases::apply(&mut fields, Some(&current.attributes))?;
+    let mut realm: Realm = overlay(current, &fields, &APART)?;
+    // The input again, with the fields that its attributes stand for.
+    let input = &RealmInput::from_object(fields)?;
+    settle_attributes(&mut realm, input)?;
+    realm.normalize_event_settings();
     settle_lists(&mut realm);
     if loses_flow(current, &realm) {
         return Err(invalid("browserFlow", "A flow without a name is none"));
     }
-    if given.contains_key("otpPolicyType") {
+    if input.otp_policy_type.is_some() {
         realm.rest.insert(APPS.to_owned(), apps(&realm));
-        realm
-            .attributes
-            .insert("realmReusableOtpCode".to_owned(), realm.otp_policy_code_reusable.to_string());
+        realm.attributes.insert(
+            realm_attribute::REUSABLE_OTP_CODE.to_owned(),
+            realm.otp_policy_code_reusable.to_string(),
+        );
     }
-    for (name, kept) in [("eventsExpiration", json!(0)), ("requiredCredentials", json!([]))] {
-        realm.rest.retain(|member, value| member != name || *value != kept);
-    }
+    realm.rest.retain(|name, value| name != "requiredCredentials" || *value != json!([]));
     // Headers that do not come stay as they are.
-    for (name, value) in given.get("browserSecurityHeaders").and_then(Value::as_object).into_iter().flatten()
-    {
-        match value.as_str() {
-            Some(value) => drop(realm.browser_security_headers.insert(name.clone(), value.to_owned())),
+    for (name, value) in input.browser_security_headers.iter().flat_map(|headers| &headers.0) {
+        match value {
+            Some(value) => drop(realm.browser_security_headers.insert(name.clone(), value.clone())),
             None => drop(realm.browser_security_headers.shift_remove(name)),
         }
     }
-    if let Some(server) = given.get("smtpServer").and_then(Value::as_object) {
-        let texts =
-            server.iter().filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())));
-        realm.smtp_server = unmasked(texts.collect(), &current.smtp_server)?;
+    if let Some(server) = &input.smtp_server {
+        realm.smtp_server = unmasked(server.to_attributes(), &current.smtp_server)?;
         // A server that wants no sign-in is told nobody's name.
         if realm.smtp_server.get("auth").is_none_or(|auth| auth != "true") {
             let is_of_sign_in = |name: &str| {
@@ -126,12 +123,12 @@ pub(super) fn changed(current: &Realm, given: &Rest) -> Result<Realm, Error> {
             realm.smtp_server.retain(|name, _| !is_of_sign_in(name));
         }
     }
-    if let Some(line) = text(&given, "passwordPolicy") {
+    if let Some(line) = &input.password_policy {
         PasswordPolicy::parse(line).map_err(|sentence| invalid("passwordPolicy", sentence))?;
         realm.password_policy = Some(PasswordPolicy::canonical(line)).filter(|line| !line.is_empty());
     }
     realm.ssl_required.make_ascii_lowercase();
-    settle_email(&mut realm, &given);
+    settle_email(&mut realm, input);
     Ok(realm)
 }
 
@@ -159,79 +156,77 @@ fn unmasked(mut given: Attributes, stored: &Attributes) -> Result<Attributes, Er
 /// A policy is one thing: what does not come of it has its first value, and what comes without the member that
 /// names the policy is passed over. Parts of the policy of one-time codes that do not come stay as they are, where
 /// Keycloak sets them to zero, which no code fits.
-fn settle_policies(given: &mut Rest) {
-    if text(given, "otpPolicyType").is_none() {
-        given.retain(|name, _| !name.starts_with("otpPolicy"));
+fn settle_policies(fields: &mut Rest, input: &RealmInput) {
+    if input.otp_policy_type.is_none() {
+        fields.retain(|name, _| !name.starts_with("otpPolicy"));
     }
-    let is_passwordless = |name: &str| name.starts_with(PASSWORDLESS);
-    for (prefix, required) in [(PASSKEYS, NOT_SPECIFIED), (PASSWORDLESS, "required")] {
-        let is_of =
-            |name: &str| name.starts_with(prefix) && (prefix == PASSWORDLESS || !is_passwordless(name));
-        if text(given, &format!("{prefix}RpEntityName")).is_none_or(str::is_empty) {
-            given.retain(|name, _| !is_of(name));
-            continue;
-        }
-        let first = [
-            ("SignatureAlgorithms", json!(["ES256", "RS256"])),
-            ("RpId", json!("")),
-            ("AttestationConveyancePreference", json!(NOT_SPECIFIED)),
-            ("AuthenticatorAttachment", json!(NOT_SPECIFIED)),
-            ("RequireResidentKey", json!(NOT_SPECIFIED)),
-            ("ResidentKey", json!(required)),
-            ("UserVerificationRequirement", json!(required)),
-            ("CreateTimeout", json!(0)),
-            ("AvoidSameAuthenticatorRegister", json!(false)),
-            ("AcceptableAaguids", json!([])),
-            ("ExtraOrigins", json!([])),
-        ];
-        for (member, value) in first {
-            let member = format!("{prefix}{member}");
-            let is_empty = given.get(&member).is_none_or(|value| match value {
-                Value::String(text) => text.is_empty(),
-                Value::Array(list) => list.is_empty(),
-                value => value.is_null(),
-            });
-            if is_empty {
-                given.insert(member, value);
-            }
+    for kind in WebAuthnPolicyKind::ALL {
+        let policy = WebAuthnPolicy::from_fields(kind, fields);
+        if policy.rp_entity_name.is_empty() {
+            fields.retain(|name, _| WebAuthnPolicyKind::of_field(name) != Some(kind));
+        } else {
+            fields.extend(policy.to_fields(kind));
         }
     }
 }
 
 /// Attributes that came replace those that are there; those that every realm has come back with their first
 /// values, and the members that are attributes underneath follow them.
-fn settle_attributes(realm: &mut Realm, given: &Rest) -> Result<(), Error> {
-    if let Some(attributes) = given.get("attributes").and_then(Value::as_object) {
-        let texts = attributes.iter().filter_map(|(name, value)| Some((name, value.as_str()?)));
-        realm.attributes = texts.map(|(name, text)| (name.clone(), text.to_owned())).collect();
+fn settle_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error> {
+    if let Some(attributes) = &input.attributes {
+        realm.attributes = attributes.to_attributes();
     }
     for (name, first) in LASTING {
-        let said = given.get("attributes").and_then(|attributes| text(attributes.as_object()?, name));
+        let said = input.attributes.as_ref().and_then(|attributes| attributes.0.get(name)?.as_deref());
         // Those of devices are said by the members below alone.
         let said = said.filter(|said| !said.is_empty() && !name.starts_with("oauth2Device"));
         realm.attributes.insert(name.to_owned(), said.unwrap_or(first).to_owned());
     }
     let members = [
-        ("oauth2DeviceCodeLifespan", &mut realm.oauth2_device_code_lifespan),
-        ("oauth2DevicePollingInterval", &mut realm.oauth2_device_polling_interval),
-        ("clientSessionIdleTimeout", &mut realm.client_session_idle_timeout),
-        ("clientSessionMaxLifespan", &mut realm.client_session_max_lifespan),
-        ("clientOfflineSessionIdleTimeout", &mut realm.client_offline_session_idle_timeout),
-        ("clientOfflineSessionMaxLifespan", &mut realm.client_offline_session_max_lifespan),
+        (
+            realm_attribute::DEVICE_CODE_LIFESPAN,
+            input.oauth2_device_code_lifespan,
+            &mut realm.oauth2_device_code_lifespan,
+        ),
+        (
+            realm_attribute::DEVICE_POLLING_INTERVAL,
+            input.oauth2_device_polling_interval,
+            &mut realm.oauth2_device_polling_interval,
+        ),
+        (
+            realm_attribute::CLIENT_SESSION_IDLE_TIMEOUT,
+            input.client_session_idle_timeout,
+            &mut realm.client_session_idle_timeout,
+        ),
+        (
+            realm_attribute::CLIENT_SESSION_MAX_LIFESPAN,
+            input.client_session_max_lifespan,
+            &mut realm.client_session_max_lifespan,
+        ),
+        (
+            realm_attribute::CLIENT_OFFLINE_SESSION_IDLE_TIMEOUT,
+            input.client_offline_session_idle_timeout,
+            &mut realm.client_offline_session_idle_timeout,
+        ),
+        (
+            realm_attribute::CLIENT_OFFLINE_SESSION_MAX_LIFESPAN,
+            input.client_offline_session_max_lifespan,
+            &mut realm.client_offline_session_max_lifespan,
+        ),
     ];
-    for (name, value) in members {
-        if let Some(said) = given.get(name).and_then(Value::as_i64) {
+    for (name, said, value) in members {
+        if let Some(said) = said {
             realm.attributes.insert(name.to_owned(), said.to_string());
         }
         *value = match realm.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty()) {
             Some(text) => text.parse().map_err(|_| invalid(name, format!("{name} is not a whole number")))?,
             // A realm that was created with the field has no such attribute.
-            None if given.get("attributes").is_none_or(Value::is_null) => *value,
+            None if input.attributes.is_none() => *value,
             None => 0,
         };
     }
-    if let Some(said) = flag(given, "scimApiEnabled") {
-        realm.attributes.insert("scimApiEnabled".to_owned(), said.to_string());
+    if let Some(said) = input.scim_api_enabled {
+        realm.attributes.insert(realm_attribute::SCIM_API_ENABLED.to_owned(), said.to_string());
     }
     Ok(())
 }
@@ -250,9 +245,6 @@ fn settle_lists(realm: &mut Realm) {
     distinct(&mut realm.events_listeners);
     realm.supported_locales.iter_mut().for_each(distinct);
     realm.supported_locales.take_if(|locales| locales.is_empty());
-    if let Some(Value::Array(types)) = realm.rest.get_mut("enabledEventTypes") {
-        distinct(types);
-    }
     for (name, list) in [("clientProfiles", "profiles"), ("clientPolicies", "policies")] {
         if let Some(Value::Object(kept)) = realm.rest.get_mut(name) {
             kept.entry(list).or_insert(json!([]));
@@ -275,27 +267,24 @@ fn apps(realm: &Realm) -> Value {
 }
 
 /// Resolves an update that asks for both shared email addresses and email logins as Keycloak does: sharing wins.
-fn settle_email(realm: &mut Realm, given: &Rest) {
+fn settle_email(realm: &mut Realm, input: &RealmInput) {
     let identifies = realm.login_with_email_allowed || realm.registration_email_as_username;
-    if identifies && flag(given, "duplicateEmailsAllowed") != Some(true) {
+    if identifies && input.duplicate_emails_allowed != Some(true) {
         realm.duplicate_emails_allowed = false;
     }
-    settle_shared_emails(realm);
-}
-
-/// Turns off the use of an email address as login or username if users can share one.
-pub(crate) fn settle_shared_emails(realm: &mut Realm) {
-    if realm.duplicate_emails_allowed {
-        (realm.login_with_email_allowed, realm.registration_email_as_username) = (false, false);
-    }
+    realm.restrict_shared_emails();
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn input(given: &Value) -> RealmInput {
+        serde_json::from_value(given.clone()).expect("an input")
+    }
+
     fn under(realm: &Realm, given: &Value) -> Realm {
-        changed(realm, given.as_object().expect("an object")).expect("it is right")
+        changed(realm, &input(given)).expect("it is right")
     }
 
     #[test]
@@ -337,7 +326,7 @@ mod tests {
     #[test]
     fn a_door_is_not_left_without_a_flow() {
         let realm = Realm { browser_flow: "browser".to_owned(), ..Realm::default() };
-        let blank = |name: &str| changed(&realm, json!({name: ""}).as_object().expect("an object"));
+        let blank = |name: &str| changed(&realm, &input(&json!({name: ""})));
 
         assert!(matches!(blank("browserFlow"), Err(Error::Invalid { .. })));
         // There was none before: what was read may be written back.
@@ -363,7 +352,7 @@ mod tests {
         let other = json!({"otpPolicyType": "hotp", "otpPolicyDigits": 8, "webAuthnPolicyRpEntityName": "n"});
         let other = under(&realm, &other);
         assert_eq!((other.otp_policy_digits, other.otp_policy_period), (8, 30));
-        assert_eq!(other.rest["webAuthnPolicyResidentKey"], NOT_SPECIFIED);
+        assert_eq!(other.rest["webAuthnPolicyResidentKey"], "not specified");
         assert!(!other.rest.contains_key("webAuthnPolicyPasswordlessResidentKey"));
     }
 
@@ -385,7 +374,7 @@ mod tests {
             [("host", "evil"), ("port", "26"), ("user", "v"), ("ssl", "true"), ("starttls", "true")]
         {
             let given = with(name, value);
-            let refused = changed(&realm, given.as_object().expect("an object"));
+            let refused = changed(&realm, &input(&given));
             assert!(
                 matches!(&refused, Err(Error::Invalid { field, .. }) if field == "smtpServer.password"),
                 "{name}: {refused:?}"

@@ -3,13 +3,13 @@
 //! Keycloak stores many realm fields as attributes, so `"attributes": {"bruteForceProtected": "true"}` turns brute-force
 //! detection on. Keyraft reads only the fields, and copies such an attribute to its field if that is not given.
 
-use keyraft_model::{Attributes, Rest};
+use keyraft_model::{Attributes, Rest, realm_attribute};
 use serde_json::{Value, json};
 
 use crate::{Error, overlay::invalid};
 
 /// The prefix of attributes that hold an entry of `browserSecurityHeaders`.
-const HEADER: &str = "_browser_header.";
+const HEADER: &str = realm_attribute::BROWSER_HEADER_PREFIX;
 
 #[derive(Clone, Copy)]
 enum Kind {
@@ -34,17 +34,17 @@ fn field(attribute: &str) -> Option<(&str, Kind)> {
         | "maxDeltaTimeSeconds"
         | "failureFactor"
         | "maxSecondaryAuthFailures"
-        | "clientSessionIdleTimeout"
-        | "clientSessionMaxLifespan"
-        | "clientOfflineSessionIdleTimeout"
-        | "clientOfflineSessionMaxLifespan"
+        | realm_attribute::CLIENT_SESSION_IDLE_TIMEOUT
+        | realm_attribute::CLIENT_SESSION_MAX_LIFESPAN
+        | realm_attribute::CLIENT_OFFLINE_SESSION_IDLE_TIMEOUT
+        | realm_attribute::CLIENT_OFFLINE_SESSION_MAX_LIFESPAN
         | "offlineSessionMaxLifespan"
         | "actionTokenGeneratedByAdminLifespan"
         | "actionTokenGeneratedByUserLifespan" => (attribute, Kind::Number),
         "bruteForceStrategy" | "defaultSignatureAlgorithm" => (attribute, Kind::String),
-        "realmReusableOtpCode" => ("otpPolicyCodeReusable", Kind::Boolean),
-        "client-policies.policies" => ("clientPolicies", Kind::Object),
-        "client-policies.profiles" => ("clientProfiles", Kind::Object),
+        realm_attribute::REUSABLE_OTP_CODE => ("otpPolicyCodeReusable", Kind::Boolean),
+        realm_attribute::CLIENT_POLICIES => ("clientPolicies", Kind::Object),
+        realm_attribute::CLIENT_PROFILES => ("clientProfiles", Kind::Object),
         _ => return None,
     })
 }

@@ -1,6 +1,6 @@
 //! There is no change without its event, and no event without its change.
 
-use keyraft_core::{events::AdminFilter, groups::GroupInput};
+use keyraft_core::{actor::Actor, events::AdminFilter, groups::GroupInput};
 
 use crate::support::{Folder, Place, audited_administrator, fill, node, stop, store};
 
@@ -18,7 +18,8 @@ async fn a_change_that_is_refused_leaves_no_event() {
         for _ in 0..2 {
             // The view is that of before, so that the database refuses the second.
             let made = core.create_group(&actor, &realm, None, &group).await;
-            let events = core.list_admin_events(&realm.realm.id, &AdminFilter::default(), 0, 9).await;
+            let events =
+                core.list_admin_events(&Actor::system(), &realm, &AdminFilter::default(), (0, 9)).await;
             outcomes.push((made.is_ok(), events.expect("reads").len()));
         }
 

@@ -1,6 +1,11 @@
 //! Deleting an entity that more users refer to than one transaction handles.
 
-use keyraft_core::{Core, actor::Actor, events::AdminFilter, import::partial::IfExists};
+use keyraft_core::{
+    Core,
+    actor::Actor,
+    events::AdminFilter,
+    import::partial::{IfExists, PartialImport},
+};
 use keyraft_model::{Group, Membership, Organization, RealmId, Role, User};
 use keyraft_store::{
     RolesOf, UserQuery,
@@ -75,7 +80,9 @@ async fn large_role_group_and_organization_are_deleted_with_one_event() {
             Ok(USERS - MANAGED - 10 + 1),
             "the unmanaged members and the administrator"
         );
-        assert_eq!(core.list_admin_events(id, &AdminFilter::default(), 0, 9).await.expect("reads").len(), 1);
+        let realm = core.realm("lab").await.expect("reads").expect("exists");
+        let events = core.list_admin_events(&Actor::system(), &realm, &AdminFilter::default(), (0, 9)).await;
+        assert_eq!(events.expect("reads").len(), 1);
         stop(core).await;
     }
 }
@@ -99,8 +106,8 @@ async fn a_role_imported_with_its_old_id_is_not_held_by_cached_users() {
 
     core.delete_role(&by, &*view().await, &role).await.expect("deletes");
     let file = json!({ "roles": { "realm": [{ "id": "role", "name": "role" }] } });
-    let file = file.as_object().expect("an object");
-    core.import_partially(&*view().await, file, IfExists::Fail, &by).await.expect("imports");
+    let file = PartialImport(file.as_object().expect("an object").clone());
+    core.import_partially(&by, &*view().await, &file, IfExists::Fail).await.expect("imports");
 
     assert_eq!(held().await, 0);
     stop(core).await;

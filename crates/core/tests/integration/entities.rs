@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use keyraft_cluster::Cluster;
-use keyraft_core::{Core, Error, actor::Actor};
+use keyraft_core::{Core, Error, actor::Actor, realms::Cache};
 use keyraft_crypto::password::{self, HashParameters};
 use keyraft_model::{Credential, User, UserId};
 use keyraft_store::{Db, changes, clients, realms, users};
@@ -55,7 +55,7 @@ async fn what_one_node_is_told_to_forget_every_node_reads_anew() {
         let again = there.realm("lab").await.expect("reads").expect("is");
         assert!(std::sync::Arc::ptr_eq(&known, &again), "it is served from memory");
 
-        here.read_anew(&realm).await.expect("tells");
+        here.clear_cache(&Actor::system(), &realm, Cache::Realm).await.expect("tells");
 
         assert!(shared.change_of("whole", &realm.realm.id, "lab").is_some());
         let fresh = there.realm("lab").await.expect("reads").expect("is");

@@ -132,7 +132,7 @@ async fn of_two_first_starts_with_the_same_file_the_later_gives_way() {
         let given = vec![object(json!({"realm": "shop"}))];
         let batch = import::Batch::prepare(store, hasher, given, IfThere::Skip, NOW, &progress).await;
         let mut batch = batch.expect("fits");
-        batch.govern(store, hasher, &FirstAdmin::default(), NOW).await.expect("fits");
+        bootstrap::ensure_master(&mut batch, store, hasher, &FirstAdmin::default(), NOW).await.expect("fits");
         batch
     };
     let (one, other) = (prepare().await, prepare().await);

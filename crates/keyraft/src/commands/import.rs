@@ -36,7 +36,7 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
             let now = offline::now();
             let imported = Box::pin(async {
                 let mut batch = Batch::prepare(&store, &hasher, given, if_there, now, progress).await?;
-                batch.govern(&store, &hasher, &first, now).await?;
+                bootstrap::ensure_master(&mut batch, &store, &hasher, &first, now).await?;
                 batch.write(&store, progress).await
             });
             let imported = imported.await;
@@ -79,7 +79,7 @@ pub(crate) async fn first_start(
     let progress = Progress::default();
     let imported = Box::pin(async {
         let mut batch = Batch::prepare(store, hasher, given, IfThere::Skip, now, &progress).await?;
-        batch.govern(store, hasher, &first, now).await?;
+        bootstrap::ensure_master(&mut batch, store, hasher, &first, now).await?;
         batch.write(store, &progress).await
     });
     let Imported { reports, has_first_admin } = imported.await.context("nothing was imported")?;

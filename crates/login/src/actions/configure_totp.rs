@@ -11,7 +11,7 @@ use keyraft_crypto::{
     digest,
     otp::{Otp, OtpAlgorithm, OtpKind, OtpParameters},
 };
-use keyraft_model::{Credential, CredentialId, DurationMs, Realm, action_id, credential_type};
+use keyraft_model::{Credential, CredentialId, DurationMs, EventType, Realm, action_id, credential_type};
 use keyraft_web::Fields;
 
 use super::{Done, end_others};
@@ -67,7 +67,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
         OtpKind::Hotp => otp.matched_counter(&code, window),
     };
     let Some(matched) = matched else {
-        journey.credential_event("UPDATE_TOTP", Some("invalid_user_credentials"), &TOLD);
+        journey.credential_event(EventType::UpdateTotp, Some("invalid_user_credentials"), &TOLD);
         return Ok(wrong("invalidTotpMessage"));
     };
     if otp.parameters().sub_type == OtpKind::Hotp {
@@ -102,7 +102,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
         let owner = keyraft_core::actor::Actor::user(&realm.realm.id, &user.user.id);
         journey.core().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;
     }
-    journey.credential_event("UPDATE_TOTP", None, &TOLD);
+    journey.credential_event(EventType::UpdateTotp, None, &TOLD);
     if form.has("logout-sessions") {
         end_others(journey, user).await?;
     }

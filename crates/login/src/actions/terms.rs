@@ -1,7 +1,7 @@
 //! `TERMS_AND_CONDITIONS`: read and accepted, or not.
 
 use keyraft_core::{Error, UserRecord};
-use keyraft_model::{action_id, user_attribute};
+use keyraft_model::{EventType, action_id, user_attribute};
 use keyraft_web::Fields;
 
 use super::Done;
@@ -12,7 +12,7 @@ const TOLD: [(&str, &str); 1] = [("custom_required_action", action_id::TERMS_AND
 
 pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fields) -> Result<Done, Error> {
     if form.has("cancel") {
-        journey.event("CUSTOM_REQUIRED_ACTION_ERROR", Some("rejected_by_user"), &TOLD);
+        journey.event(EventType::CustomRequiredActionError, Some("rejected_by_user"), &TOLD);
         return Ok(Done::Answered(Box::new(journey.tell(Refused::TermsDeclined).await)));
     }
     if !form.has("accept") {
@@ -27,6 +27,6 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
         user.attributes.insert(user_attribute::TERMS_ACCEPTED.to_owned(), vec![at.clone()]);
     };
     journey.core().change_user(&realm, &user.user.id, accept).await?;
-    journey.event("CUSTOM_REQUIRED_ACTION", None, &TOLD);
+    journey.event(EventType::CustomRequiredAction, None, &TOLD);
     Ok(Done::Yes)
 }

@@ -3,7 +3,7 @@
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{Error, UserRecord};
 use keyraft_crypto::{Secret, digest};
-use keyraft_model::{DurationMs, action_id, credential_type};
+use keyraft_model::{DurationMs, EventType, action_id, credential_type};
 use keyraft_web::Fields;
 
 use super::{Done, end_others};
@@ -19,12 +19,12 @@ const TOLD: [(&str, &str); 2] =
 pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fields) -> Result<Done, Error> {
     let new = form.get("password-new").unwrap_or_default();
     if new.trim().is_empty() {
-        journey.credential_event("UPDATE_PASSWORD", Some("password_missing"), &TOLD);
+        journey.credential_event(EventType::UpdatePassword, Some("password_missing"), &TOLD);
         return Ok(Done::Again(Notice::Field("password-new", "missingPasswordMessage".into(), Vec::new())));
     }
     // Our page asks once; scripts that fill in Keycloak's second field must have it right.
     if form.get("password-confirm").is_some_and(|again| again != new) {
-        journey.credential_event("UPDATE_PASSWORD", Some("password_confirm_error"), &TOLD);
+        journey.credential_event(EventType::UpdatePassword, Some("password_confirm_error"), &TOLD);
         return Ok(Done::Again(Notice::Field(
             "password-confirm",
             "notMatchPasswordMessage".into(),
@@ -42,7 +42,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
     let password = Secret::new(new);
     if let Err(violation) = journey.core().may_be_password(&realm, user, &password, &ip).await? {
         let arguments = violation.argument.map(|number| number.to_string()).into_iter().collect();
-        journey.credential_event("UPDATE_PASSWORD", Some("password_rejected"), &TOLD);
+        journey.credential_event(EventType::UpdatePassword, Some("password_rejected"), &TOLD);
         return Ok(Done::Again(Notice::Field("password-new", violation.key.into(), arguments)));
     }
     if !journey.take_link().await? {
@@ -52,7 +52,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
         return Ok(Done::Yes);
     }
     journey.core().set_password(&realm, &user.user.id, password, false, &ip).await?;
-    journey.credential_event("UPDATE_PASSWORD", None, &TOLD);
+    journey.credential_event(EventType::UpdatePassword, None, &TOLD);
     if form.has("logout-sessions") {
         end_others(journey, user).await?;
     }

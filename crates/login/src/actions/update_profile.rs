@@ -4,7 +4,7 @@ use keyraft_core::{
     Error, UserRecord,
     user_profile::{self, Change, Editor, Fault, UserProfile},
 };
-use keyraft_model::MultiAttributes;
+use keyraft_model::{EventType, MultiAttributes};
 use keyraft_web::Fields;
 
 use super::Done;
@@ -52,7 +52,11 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
             let changes = user_profile::changes(&user_profile::values_of(&user.user), &shown);
             let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
             let told = [("context", ACTION), ("custom_required_action", ACTION)];
-            journey.event("UPDATE_PROFILE", None, &told.into_iter().chain(changes).collect::<Vec<_>>());
+            journey.event(
+                EventType::UpdateProfile,
+                None,
+                &told.into_iter().chain(changes).collect::<Vec<_>>(),
+            );
             return Ok(Done::Yes);
         }
         Err(Error::Profile(faults)) => faults,

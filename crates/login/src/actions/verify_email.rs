@@ -6,6 +6,7 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, action_tokens::Purpose, required_actions::resend_cooldown};
+use keyraft_model::EventType;
 use keyraft_web::mail::{Letter, MailedLink};
 
 use super::Done;
@@ -62,7 +63,7 @@ async fn send(
     let t = view::texts_for(journey, user);
     let letter =
         Letter::verify_email(&t, journey.browser.realm.realm.title(), MailedLink { href: &link, lifespan });
-    if mailing::send(journey, "SEND_VERIFY_EMAIL", user, &address, letter).await.is_err() {
+    if mailing::send(journey, EventType::SendVerifyEmail, user, &address, letter).await.is_err() {
         let page = view::error(journey, StatusCode::INTERNAL_SERVER_ERROR, "emailSendErrorMessage");
         return Ok(Err(Box::new(page)));
     }

@@ -5,7 +5,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{Error, eligibility, federation, flows::providers::Authenticator};
-use keyraft_model::FlowId;
+use keyraft_model::{EventType, FlowId};
 use keyraft_web::{Fields, Page};
 
 use crate::{
@@ -36,7 +36,7 @@ pub(super) async fn verify(
 ) -> Result<Option<Response>, Error> {
     let name = form.get("username").unwrap_or_default().trim().to_owned();
     if name.is_empty() {
-        journey.event("RESET_PASSWORD_ERROR", Some("username_missing"), &[]);
+        journey.event(EventType::ResetPasswordError, Some("username_missing"), &[]);
         return journey.page(prompt, Notice::NoUsername).await.map(Some);
     }
     journey.prove(&prompt.execution, None, "").await?;
@@ -69,11 +69,11 @@ async fn send(journey: &mut Journey, name: &str, execution: &FlowId) -> Result<(
     let found = journey.find_user(name).await?;
     let found = found.filter(|user| eligibility::check_user(&journey.browser.realm, user).is_ok());
     let Some(user) = found.filter(|user| federation::may_reset_password(&user.user)) else {
-        journey.event("RESET_PASSWORD_ERROR", Some("user_not_found"), &[("username", name)]);
+        journey.event(EventType::ResetPasswordError, Some("user_not_found"), &[("username", name)]);
         return Ok(());
     };
     let Some(address) = user.user.email.clone().filter(|address| !address.is_empty()) else {
-        journey.event("RESET_PASSWORD_ERROR", Some("invalid_email"), &[("username", name)]);
+        journey.event(EventType::ResetPasswordError, Some("invalid_email"), &[("username", name)]);
         return Ok(());
     };
     mailing::send_reset_later(journey, &user, address, execution.as_str());

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{Error, proof::Proof};
-use keyraft_model::credential_type;
+use keyraft_model::{EventType, credential_type};
 use keyraft_web::{Fields, Page};
 
 use crate::{
@@ -70,7 +70,7 @@ pub(super) async fn verify(
             return Err(error);
         }
     }
-    journey.event("LOGIN_ERROR", Some("invalid_user_credentials"), &[]);
+    journey.event(EventType::LoginError, Some("invalid_user_credentials"), &[]);
     journey.page(prompt, Notice::WrongCode).await.map(Some)
 }
 
@@ -78,6 +78,6 @@ pub(super) async fn verify(
 async fn reject_unknown_user(journey: &mut Journey, prompt: &Prompt, code: &str) -> Result<Response, Error> {
     let ip = journey.browser.origin.client_ip.to_string();
     journey.core().reject_otp_of_unknown_user(&journey.browser.realm, code, &ip).await?;
-    journey.event("LOGIN_ERROR", Some("user_not_found"), &[]);
+    journey.event(EventType::LoginError, Some("user_not_found"), &[]);
     journey.page(prompt, Notice::WrongCode).await
 }

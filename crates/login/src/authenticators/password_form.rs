@@ -6,7 +6,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, eligibility, proof::Proof};
 use keyraft_crypto::Secret;
-use keyraft_model::credential_type;
+use keyraft_model::{EventType, credential_type};
 use keyraft_web::{Fields, Page};
 
 use crate::{
@@ -67,11 +67,16 @@ pub(super) async fn check(
         Err(error) => return Err(error),
     };
     let (None, Some(user)) = (error, user.as_ref()) else {
-        journey.event_about(user.as_deref(), "LOGIN_ERROR", Some(error.unwrap_or("user_not_found")), &[]);
+        journey.event_about(
+            user.as_deref(),
+            EventType::LoginError,
+            Some(error.unwrap_or("user_not_found")),
+            &[],
+        );
         return journey.page(prompt, wrong).await.map(Some);
     };
     if eligibility::check_user(&realm, user).is_err() {
-        journey.event_about(Some(user), "LOGIN_ERROR", Some("user_disabled"), &[]);
+        journey.event_about(Some(user), EventType::LoginError, Some("user_disabled"), &[]);
         return journey.page(prompt, Notice::Disabled).await.map(Some);
     }
     journey.prove(&prompt.execution, Some(user), credential_type::PASSWORD).await?;

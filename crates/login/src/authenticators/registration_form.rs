@@ -7,16 +7,16 @@ mod recaptcha;
 use axum::response::Response;
 use keyraft_core::{Error, registration::FirstPassword, required_actions::Action, user_profile::Fault};
 use keyraft_crypto::Secret;
-use keyraft_model::{MultiAttributes, credential_type, user_attribute};
+use keyraft_model::{EventType, MultiAttributes, credential_type, user_attribute};
 use keyraft_web::Fields;
 
-pub(crate) use self::parts::{Parts, Password};
 use crate::{
     flow::{Context, Outcome, Prompt, Refusal},
     journey::Journey,
     view::Notice,
 };
 
+pub(crate) use self::parts::{Parts, Password};
 pub(super) fn authenticate(context: &Context<'_>) -> Result<Outcome, Refusal> {
     if context.is_user_known { Err(Refusal::NoWay) } else { Ok(Outcome::Challenge) }
 }
@@ -113,12 +113,12 @@ pub(super) async fn verify(
     let kind = if password.is_some() { credential_type::PASSWORD } else { "" };
     journey.prove(&prompt.execution, user.as_ref(), kind).await?;
     journey.event(
-        "REGISTER",
+        EventType::Register,
         None,
         &told.iter().map(|(name, text)| (*name, text.as_str())).collect::<Vec<_>>(),
     );
     if let Some(invitation) = invitation {
-        journey.event("INVITE_ORG", None, &[("org_id", invitation.organization.as_str())]);
+        journey.event(EventType::InviteOrg, None, &[("org_id", invitation.organization.as_str())]);
     }
     Ok(None)
 }
@@ -194,7 +194,7 @@ async fn again(
     };
     let told = told(&given);
     let told: Vec<_> = told.iter().map(|(name, text)| (*name, text.as_str())).collect();
-    journey.event("REGISTER_ERROR", Some(error), &told);
+    journey.event(EventType::RegisterError, Some(error), &told);
     let notice = Notice::Profile(given, faults);
     journey.page(prompt, notice).await.map(Some)
 }

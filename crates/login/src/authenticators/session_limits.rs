@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{Core, Error};
-use keyraft_model::{ClientUuid, Event, RealmId, UserId};
+use keyraft_model::{ClientUuid, Event, EventType, RealmId, UserId};
 
 use crate::flow::{Context, Outcome, Refusal, tree::NodeId};
 
@@ -84,7 +84,7 @@ impl LimitedLogin<'_> {
     /// The `LOGOUT` event of a displaced session.
     pub fn logout_event(&self, sid: &str, client_id: &str, ip_address: String) -> Event {
         Event {
-            kind: "LOGOUT".to_owned(),
+            kind: EventType::Logout.to_string(),
             realm_id: self.realm.clone(),
             client_id: Some(client_id.to_owned()),
             user_id: Some(self.user.to_string()),

@@ -3,6 +3,7 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, required_actions::Action};
+use keyraft_model::EventType;
 use keyraft_web::page::redirect;
 
 use crate::{
@@ -51,7 +52,7 @@ impl Journey {
             Refused::NotAllowed => Some("not_allowed"),
         };
         if error.is_some() {
-            self.event("LOGIN_ERROR", error, &[]);
+            self.event(EventType::LoginError, error, &[]);
         }
         let response = self.protocol().refuse(&self.browser, &self.request, why).await;
         self.with_cookies(response)
@@ -73,7 +74,7 @@ impl Journey {
             Refusal::NoWay | Refusal::NoCredential => "invalid_user_credentials",
             Refusal::Broken(_) => "invalid_flow",
         };
-        self.event("LOGIN_ERROR", Some(error), &[("reason", &refusal.to_string())]);
+        self.event(EventType::LoginError, Some(error), &[("reason", &refusal.to_string())]);
         let page = |status, key: &str| view::error(self, status, key);
         self.with_cookies(match refusal {
             // Setting the credential up would be a step of its own, which is not there either.

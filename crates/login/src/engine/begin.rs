@@ -3,6 +3,7 @@
 use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
+use keyraft_model::EventType;
 use keyraft_web::page::redirect;
 
 use crate::{
@@ -67,7 +68,7 @@ impl Journey {
         let made = Self::new(login, browser, request, browser_id, auth_session::new_tab_id()).await;
         let mut journey = made.map_err(|(browser, error)| Box::new(view::unavailable(&browser, &error)))?;
         if !journey.request.silent && !auth_session::fits(&journey.request) {
-            journey.event("LOGIN_ERROR", Some("invalid_request"), &[]);
+            journey.event(EventType::LoginError, Some("invalid_request"), &[]);
             return Err(Box::new(view::error(&journey, StatusCode::BAD_REQUEST, "requestTooLargeMessage")));
         }
         journey.keep_browser();

@@ -9,8 +9,11 @@ use keyraft_cluster::{
     handle,
     session::{Kind, UserSession},
 };
-use keyraft_core::{Error, UserRecord, sessions, sessions::Started};
-use keyraft_model::{DurationMs, Event, UnixMs};
+use keyraft_core::{
+    Error, UserRecord,
+    sessions::{self, Started},
+};
+use keyraft_model::{DurationMs, Event, EventType, UnixMs};
 use keyraft_web::device;
 
 use crate::{
@@ -103,7 +106,7 @@ impl Journey {
         let remembered = session.remember_me.then(|| ("remember_me", "true".to_owned()));
         let details = told.chain(known).chain(remembered).map(|(name, text)| (name.to_owned(), text));
         self.core().events.emit(&Event {
-            kind: "LOGIN".to_owned(),
+            kind: EventType::Login.to_string(),
             realm_id: self.browser.realm.realm.id.clone(),
             client_id: Some(self.request.client_id.clone()),
             user_id: Some(user.user.id.to_string()),

@@ -1,13 +1,13 @@
 //! Events of a login, in Keycloak's words.
 
 use keyraft_core::UserRecord;
-use keyraft_model::{Attributes, Event};
+use keyraft_model::{Attributes, Event, EventType};
 
 use super::Journey;
 
 impl Journey {
     /// An event of this login.
-    pub(crate) fn event(&self, kind: &str, error: Option<&str>, details: &[(&str, &str)]) {
+    pub(crate) fn event(&self, kind: EventType, error: Option<&str>, details: &[(&str, &str)]) {
         self.event_about(self.user.as_deref(), kind, error, details);
     }
 
@@ -15,7 +15,7 @@ impl Journey {
     pub(crate) fn event_about(
         &self,
         user: Option<&UserRecord>,
-        kind: &str,
+        kind: EventType,
         error: Option<&str>,
         details: &[(&str, &str)],
     ) {
@@ -23,10 +23,9 @@ impl Journey {
     }
 
     /// A change of somebody's credential has two events: an old one of its own and one for every kind.
-    pub(crate) fn credential_event(&self, kind: &str, error: Option<&str>, details: &[(&str, &str)]) {
-        for kind in [kind, "UPDATE_CREDENTIAL"] {
-            let kind = if error.is_some() { format!("{kind}_ERROR") } else { kind.to_owned() };
-            self.event(&kind, error, details);
+    pub(crate) fn credential_event(&self, kind: EventType, error: Option<&str>, details: &[(&str, &str)]) {
+        for kind in [kind, EventType::UpdateCredential] {
+            self.event(if error.is_some() { kind.error() } else { kind }, error, details);
         }
     }
 
@@ -34,7 +33,7 @@ impl Journey {
     pub(crate) fn made_event(
         &self,
         user: Option<&UserRecord>,
-        kind: &str,
+        kind: EventType,
         error: Option<&str>,
         details: &[(&str, &str)],
     ) -> Event {
@@ -56,7 +55,7 @@ impl Journey {
             told.insert("username".into(), self.tab.attempted.clone());
         }
         Event {
-            kind: kind.to_owned(),
+            kind: kind.to_string(),
             realm_id: self.browser.realm.realm.id.clone(),
             client_id: Some(self.request.client_id.clone()),
             user_id: user.map(|user| user.user.id.to_string()),
@@ -70,10 +69,12 @@ impl Journey {
 }
 
 /// Whether an event says that of the client's request: the more, the further the login has come.
-fn is_told(name: &str, kind: &str, error: Option<&str>, is_known: bool) -> bool {
-    let is_at_the_door =
-        ["REGISTER", "RESET_PASSWORD", "SEND_RESET_PASSWORD"].iter().any(|door| kind.starts_with(door));
-    let is_signing_in = kind == "LOGIN_ERROR" && !(is_known && error == Some("rejected_by_user"));
+fn is_told(name: &str, kind: EventType, error: Option<&str>, is_known: bool) -> bool {
+    let is_at_the_door = matches!(
+        kind.error(),
+        EventType::RegisterError | EventType::ResetPasswordError | EventType::SendResetPasswordError
+    );
+    let is_signing_in = kind == EventType::LoginError && !(is_known && error == Some("rejected_by_user"));
     match name {
         "auth_type" => is_signing_in,
         "response_type" | "response_mode" => !is_at_the_door && !is_signing_in,
@@ -91,9 +92,9 @@ mod tests {
             ["redirect_uri", "auth_type", "response_mode"].map(|name| is_told(name, kind, error, is_known))
         };
 
-        assert_eq!(told("REGISTER_ERROR", Some("username_in_use"), false), [true, false, false]);
-        assert_eq!(told("LOGIN_ERROR", Some("user_not_found"), false), [true, true, false]);
-        assert_eq!(told("LOGIN_ERROR", Some("rejected_by_user"), true), [true, false, true]);
-        assert_eq!(told("UPDATE_PROFILE", None, true), [true, false, true]);
+        assert_eq!(told(EventType::RegisterError, Some("username_in_use"), false), [true, false, false]);
+        assert_eq!(told(EventType::LoginError, Some("user_not_found"), false), [true, true, false]);
+        assert_eq!(told(EventType::LoginError, Some("rejected_by_user"), true), [true, false, true]);
+        assert_eq!(told(EventType::UpdateProfile, None, true), [true, false, true]);
     }
 }

@@ -1,6 +1,7 @@
 //! The event of a request that leads to no login.
 
 use keyraft_login::Door;
+use keyraft_model::EventType;
 use keyraft_wire::oauth::authorization_request::Unreadable;
 use keyraft_wire::oauth::{ErrorCode, Params, ResponseMode, ResponseType};
 
@@ -13,9 +14,9 @@ use crate::told::{details, event};
 pub(super) fn refused(oidc: &Oidc, asked: &Asked, params: &Params, door: Door, error: &AuthorizeError) {
     let Some(word) = word(error) else { return };
     let kind = match door {
-        Door::SignIn | Door::Link => "LOGIN_ERROR",
-        Door::Registration => "REGISTER_ERROR",
-        Door::ResetCredentials => "RESET_PASSWORD_ERROR",
+        Door::SignIn | Door::Link => EventType::LoginError,
+        Door::Registration => EventType::RegisterError,
+        Door::ResetCredentials => EventType::ResetPasswordError,
     };
     let is_named =
         !matches!(error, AuthorizeError::Unreadable(Unreadable::ClientId) | AuthorizeError::RealmDisabled);

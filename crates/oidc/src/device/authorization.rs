@@ -1,29 +1,36 @@
 //! `POST /realms/{realm}/protocol/openid-connect/auth/device` (RFC 8628 section 3.1): a device asks for its codes.
 
-use std::borrow::Cow;
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
-use axum::extract::State;
-use axum::response::{IntoResponse, Response};
+use axum::{
+    extract::State,
+    response::{IntoResponse, Response},
+};
 use http::{StatusCode, header};
 use keyraft_cluster::command::StartDevice;
-use keyraft_core::client_policies::{Event, Violation};
-use keyraft_core::{ClientView, Error};
-use keyraft_model::{DurationMs, client_attribute};
-use keyraft_web::page::NO_STORE;
-use keyraft_web::{Fields, Form};
+use keyraft_core::{
+    ClientView, Error,
+    client_policies::{Event, Violation},
+};
+use keyraft_model::{DurationMs, EventType, client_attribute, realm_attribute};
+use keyraft_web::{Fields, Form, page::NO_STORE};
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
 use serde::Serialize;
 
 use super::{DeviceCode, codes, is_allowed, page};
-use crate::asked::Asked;
-use crate::authorize::{continuation, gates};
-use crate::client_auth::{self, ClientAuthError};
-use crate::client_policies::{self, PolicyCheck};
-use crate::cors::{Cors, ForeignOrigin};
-use crate::pages::{self, Sentence};
-use crate::refusal::{Refusal, json};
-use crate::{Oidc, notes, par, told};
+use crate::{
+    Oidc,
+    asked::Asked,
+    authorize::{continuation, gates},
+    client_auth::{self, ClientAuthError},
+    client_policies::{self, PolicyCheck},
+    cors::{Cors, ForeignOrigin},
+    notes,
+    pages::{self, Sentence},
+    par,
+    refusal::{Refusal, json},
+    told,
+};
 
 /// How often a user code is drawn before the server says that it is busy: others wait under those.
 const DRAWS: usize = 5;
@@ -132,7 +139,8 @@ pub(crate) async fn post(State(oidc): State<Oidc>, asked: Asked, Form(form): For
             response
         }
         Err(error) => {
-            let (kind, client) = ("OAUTH2_DEVICE_AUTH_ERROR", client.as_deref().map(|found| &found.client));
+            let (kind, client) =
+                (EventType::Oauth2DeviceAuthError, client.as_deref().map(|found| &found.client));
             if let DeviceError::Policy(violation) = &error {
                 let client_id = client.map(|client| client.client_id.as_str());
                 client_policies::emit(&oidc, &asked, kind, client_id, violation);
@@ -215,7 +223,7 @@ async fn wait(
             interval: DurationMs::from_secs(interval),
         };
         if sessions.start_device(start).await? {
-            let short = realm.attribute("shortVerificationUri");
+            let short = realm.attribute(realm_attribute::SHORT_VERIFICATION_URI);
             let verification_uri = short.map_or_else(|| page::entered_at(&asked.issuer), str::to_owned);
             return Ok(Codes {
                 verification_uri_complete: format!("{verification_uri}?user_code={user_code}"),

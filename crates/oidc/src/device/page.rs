@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use keyraft_core::{ClientView, Error};
 use keyraft_login::pages::DevicePage;
 use keyraft_login::protocol::LoginRequest;
-use keyraft_model::Event;
+use keyraft_model::{Event, EventType};
 use keyraft_web::pages::InfoPage;
 use keyraft_web::{Fields, Form, Frame, Link, Notice, Page, Query, Tone};
 
@@ -60,7 +60,7 @@ async fn enter(oidc: &Oidc, asked: Asked, query: &Fields, code: Option<&str>) ->
             oidc.login.begin_once(authorize::browser(asked, query, client, None), request).await
         }
         Ok(None) => {
-            let mut event = told::event(&asked, "OAUTH2_DEVICE_VERIFY_USER_CODE_ERROR", None);
+            let mut event = told::event(&asked, EventType::Oauth2DeviceVerifyUserCodeError, None);
             event.error = Some("invalid_oauth2_user_code".to_owned());
             event.details = told::details([("reason", NOT_FOUND)]);
             oidc.core.events.emit(&event);
@@ -87,9 +87,9 @@ async fn waiting(
         details: told::details(
             [("scope", device.scope.as_str())].into_iter().filter(|(_, scope)| !scope.is_empty()),
         ),
-        ..told::event(asked, "OAUTH2_DEVICE_VERIFY_USER_CODE", Some(&client.client.client_id))
+        ..told::event(asked, EventType::Oauth2DeviceVerifyUserCode, Some(&client.client.client_id))
     };
-    oidc.core.events.passed(&asked.realm.realm, "OAUTH2_DEVICE_VERIFY_USER_CODE", event);
+    oidc.core.events.passed(&asked.realm.realm, EventType::Oauth2DeviceVerifyUserCode, event);
     let scopes = GrantedScopes::of(&asked.realm, &client, Some(&device.scope));
     let request = LoginRequest {
         client_id: client.client.client_id.clone(),

@@ -5,22 +5,25 @@ use std::sync::Arc;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_core::ClientView;
-use keyraft_core::client_policies::{Event, Violation};
-use keyraft_login::identity;
-use keyraft_login::pages::{ClientFrame, SigningOutPage, signed_out};
-use keyraft_model::client_attribute;
-use keyraft_web::headers::ContentPolicy;
-use keyraft_web::layout::Link;
-use keyraft_web::page::redirect;
-use keyraft_web::{CookieJar, Frame, Page};
+use keyraft_core::{
+    ClientView,
+    client_policies::{Event, Violation},
+};
+use keyraft_login::{
+    identity,
+    pages::{ClientFrame, SigningOutPage, signed_out},
+};
+use keyraft_model::{EventType, client_attribute};
+use keyraft_web::{CookieJar, Frame, Page, headers::ContentPolicy, layout::Link, page::redirect};
 use keyraft_wire::oauth::{Params, ResponseFields, ResponseMode, redirect_uri};
 
 use super::{Leaving, LogoutError, Wish};
-use crate::backchannel;
-use crate::client_policies::{self, PolicyCheck};
-use crate::pages;
-use crate::told::{details, event};
+use crate::{
+    backchannel,
+    client_policies::{self, PolicyCheck},
+    pages,
+    told::{details, event},
+};
 
 impl Leaving<'_> {
     /// Ends the session of that handle, if it is alive, and says so.
@@ -71,14 +74,14 @@ impl Leaving<'_> {
     fn record(&self, ended: &[UserSession], wish: &Wish) {
         let client_id = wish.client.as_ref().map(|client| client.client.client_id.as_str());
         for session in ended {
-            let mut event = event(self.asked, "LOGOUT", client_id);
+            let mut event = event(self.asked, EventType::Logout, client_id);
             event.user_id = Some(session.user.to_string());
             event.session_id = Some(session.sid.clone());
             event.details = details(wish.next.as_deref().map(|uri| ("redirect_uri", uri)));
             self.oidc.core.events.emit(&event);
         }
         if ended.is_empty() && wish.hint.is_some() {
-            let mut event = event(self.asked, "LOGOUT_ERROR", client_id);
+            let mut event = event(self.asked, EventType::LogoutError, client_id);
             event.error = Some("session_expired".to_owned());
             self.oidc.core.events.emit(&event);
         }
@@ -99,7 +102,13 @@ impl Leaving<'_> {
                     .run(Event::FrontChannelLogout, None);
                 if let Err(violation) = checked {
                     let client_id = Some(view.client.client_id.as_str());
-                    client_policies::emit(self.oidc, self.asked, "LOGOUT_ERROR", client_id, &violation);
+                    client_policies::emit(
+                        self.oidc,
+                        self.asked,
+                        EventType::LogoutError,
+                        client_id,
+                        &violation,
+                    );
                     return Ok(Err(violation));
                 }
                 frames.extend(self.frame(&view, &session.sid));

@@ -10,7 +10,7 @@ use http::{Method, StatusCode};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::ClientView;
 use keyraft_core::client_policies::{Event, Violation};
-use keyraft_model::Client;
+use keyraft_model::{Client, EventType};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use super::uncached;
@@ -73,11 +73,11 @@ impl LegacyError {
             }
             Self::Policy(violation) => {
                 let client_id = client.map(|client| client.client_id.as_str());
-                return client_policies::emit(oidc, asked, "LOGOUT_ERROR", client_id, violation);
+                return client_policies::emit(oidc, asked, EventType::LogoutError, client_id, violation);
             }
             Self::NoToken => ("invalid_request".to_owned(), Some(self.to_string())),
         };
-        Refused { kind: "LOGOUT_ERROR", client, word, reason }.tell(oidc, asked, params);
+        Refused { kind: EventType::LogoutError, client, word, reason }.tell(oidc, asked, params);
     }
 }
 
@@ -100,7 +100,7 @@ pub(super) async fn post(oidc: &Oidc, asked: &Asked, params: &Params) -> Respons
         let answer = match end(oidc, asked, &client, params).await {
             Ok(ended) => {
                 for session in &ended {
-                    let mut event = event(asked, "LOGOUT", Some(&client.client.client_id));
+                    let mut event = event(asked, EventType::Logout, Some(&client.client.client_id));
                     event.user_id = Some(session.user.to_string());
                     event.session_id = Some(session.sid.clone());
                     event.details = details([client_auth_method(&client.client)]);

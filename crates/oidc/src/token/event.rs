@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use keyraft_core::ClientView;
 use keyraft_crypto::jose;
-use keyraft_model::{Attributes, Event, UserId};
+use keyraft_model::{Attributes, Event, EventType, UserId};
 use keyraft_wire::oauth::Params;
 use keyraft_wire::oauth::token_request::GrantType;
 
@@ -109,19 +109,19 @@ impl Told<'_> {
             details.extend(violation.details());
         }
         let error = Some(word(error, self.about.get().is_some()));
-        let event = self.event(&format!("{}_ERROR", self.kind()), client);
+        let event = self.event(self.kind().error(), client);
         let event = Event { session_id, error, details, ..event };
         self.oidc.core.events.emit(&event);
     }
 
-    fn kind(&self) -> &'static str {
+    fn kind(&self) -> EventType {
         match self.grant {
-            GrantType::AuthorizationCode => "CODE_TO_TOKEN",
-            GrantType::ClientCredentials => "CLIENT_LOGIN",
-            GrantType::Password => "LOGIN",
-            GrantType::RefreshToken => "REFRESH_TOKEN",
-            GrantType::DeviceCode => "OAUTH2_DEVICE_CODE_TO_TOKEN",
-            GrantType::TokenExchange => "TOKEN_EXCHANGE",
+            GrantType::AuthorizationCode => EventType::CodeToToken,
+            GrantType::ClientCredentials => EventType::ClientLogin,
+            GrantType::Password => EventType::Login,
+            GrantType::RefreshToken => EventType::RefreshToken,
+            GrantType::DeviceCode => EventType::Oauth2DeviceCodeToToken,
+            GrantType::TokenExchange => EventType::TokenExchange,
         }
     }
 
@@ -165,7 +165,7 @@ impl Told<'_> {
         }
     }
 
-    fn event(&self, kind: &str, client: Option<&ClientView>) -> Event {
+    fn event(&self, kind: EventType, client: Option<&ClientView>) -> Event {
         let mut event = told::event(self.asked, kind, client.map(|client| client.client.client_id.as_str()));
         event.client_id = event.client_id.or_else(|| client_auth::named(self.asked, self.params));
         event.user_id = self.about.get().map(ToString::to_string);

@@ -5,11 +5,11 @@ use std::{collections::BTreeSet, sync::Arc};
 use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::{ClientView, Error};
-use keyraft_model::{Client, ClientUuid, Consent, ScopeId, client_attribute, scope_attribute};
+use keyraft_model::{Client, ClientUuid, Consent, EventType, ScopeId, client_attribute, scope_attribute};
 use serde_json::{Map, Value, json};
 
-use crate::account::ALL_KINDS;
 use super::{Call, MANAGES_CONSENT, READS_APPLICATIONS, READS_CONSENT, Refusal, Reply};
+use crate::account::ALL_KINDS;
 
 /// `GET /applications`: those that he is signed in to, holds offline tokens of, or allowed something, and those
 /// that everybody is shown.
@@ -123,8 +123,8 @@ pub(super) async fn grant(call: &Call, client_id: &str) -> Result<Reply, Refusal
     let kind =
         match call.core.set_own_consent(&call.actor, &call.bearer.realm, user, &client.client, &scopes).await
         {
-            Ok(true) => "UPDATE_CONSENT",
-            Ok(false) => "GRANT_CONSENT",
+            Ok(true) => EventType::UpdateConsent,
+            Ok(false) => EventType::GrantConsent,
             Err(Error::Invalid { field, rule }) if field == "grantedScopes" => {
                 return Err(Refusal::Body(StatusCode::BAD_REQUEST, json!({ "errorMessage": rule })));
             }
@@ -143,7 +143,7 @@ pub(super) async fn revoke(call: &Call, client_id: &str) -> Result<Reply, Refusa
     let client = named(call, client_id).await?;
     let (realm, user) = (&call.bearer.realm, &call.bearer.user.user.id);
     Box::pin(call.core.revoke_consent(&call.actor, realm, user, &client.client)).await?;
-    call.event("REVOKE_GRANT", &[("revoked_client", client_id)]);
+    call.event(EventType::RevokeGrant, &[("revoked_client", client_id)]);
     Ok(Reply::UncachedNothing)
 }
 

@@ -1,11 +1,12 @@
 //! What the person proves himself with.
 
 use http::StatusCode;
-use keyraft_core::Error;
-use keyraft_core::required_actions::Action;
-use keyraft_login::flow::{Flows, levels};
-use keyraft_login::second_factor;
-use keyraft_model::{Credential, CredentialId, credential_type};
+use keyraft_core::{Error, required_actions::Action};
+use keyraft_login::{
+    flow::{Flows, levels},
+    second_factor,
+};
+use keyraft_model::{Credential, CredentialId, EventType, credential_type};
 use serde_json::{Map, Value, json};
 
 use super::{Call, MANAGES, READS_PROFILE, Refusal, Reply};
@@ -140,9 +141,9 @@ pub(super) async fn remove(call: &Call, id: &str) -> Result<Reply, Refusal> {
     let mut told = vec![("credential_type", found.kind.as_str()), ("selected_credential_id", id)];
     told.extend(found.user_label.as_deref().map(|label| ("credential_user_label", label)));
     if found.kind == credential_type::OTP {
-        call.event("REMOVE_TOTP", &told);
+        call.event(EventType::RemoveTotp, &told);
     }
-    call.event("REMOVE_CREDENTIAL", &told);
+    call.event(EventType::RemoveCredential, &told);
     Ok(Reply::Nothing)
 }
 

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use http::StatusCode;
-use keyraft_core::user_profile::{self, Change, Editor, Fault, ROOT, UserProfile};
-use keyraft_core::{Error, federation};
-use keyraft_model::{Group, MultiAttributes, Role, user_attribute};
+use keyraft_core::{
+    Error, federation,
+    user_profile::{self, Change, Editor, Fault, ROOT, UserProfile},
+};
+use keyraft_model::{EventType, Group, MultiAttributes, Role, user_attribute};
 use serde_json::{Map, Value, json};
 
 use super::{Call, MANAGES, READS_GROUPS, READS_PROFILE, Refusal, Reply};
@@ -130,7 +132,7 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
     }
     let changes = user_profile::changes(&stored, &checked.unwrap_or_default());
     let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-    call.event("UPDATE_PROFILE", &changes.chain([("context", "ACCOUNT")]).collect::<Vec<_>>());
+    call.event(EventType::UpdateProfile, &changes.chain([("context", "ACCOUNT")]).collect::<Vec<_>>());
     Ok(Reply::Nothing)
 }
 

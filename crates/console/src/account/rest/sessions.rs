@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{Error, limits};
-use keyraft_model::{Event, Realm, UnixMs};
+use keyraft_model::{Event, EventType, Realm, UnixMs};
 use keyraft_web::device;
 use serde_json::{Map, Value};
 
@@ -97,7 +97,7 @@ async fn end_chosen(call: &Call, chosen: impl Fn(&UserSession) -> bool) -> Resul
     for session in ended {
         call.core.events.emit(&Event {
             time: now,
-            kind: "LOGOUT".into(),
+            kind: EventType::Logout.to_string(),
             realm_id: session.realm.clone(),
             client_id: Some(call.bearer.client.client.client_id.clone()),
             user_id: Some(session.user.to_string()),

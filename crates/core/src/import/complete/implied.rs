@@ -3,7 +3,15 @@
 use keyraft_model::{action_id, client_attribute};
 use serde_json::{Value, json};
 
-use crate::{contents::{self, clients::{self, ADMIN_CONSOLE}, edit::{self, each, list, object}, flows}, image::Representation};
+use crate::{
+    contents::{
+        self,
+        clients::{self, ADMIN_CONSOLE},
+        edit::{self, each, list, object},
+        flows,
+    },
+    image::Representation,
+};
 
 const REDIRECTOR: &str = "identity-provider-redirector";
 

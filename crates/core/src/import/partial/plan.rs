@@ -74,20 +74,26 @@ impl Core {
             let name = needed(given, "alias")?;
             let found = brokers::find(&view.realm, name);
             let sentence = || format!("Identity Provider '{name}' already exists.");
-            let planned =
-                plan_one(&mut plan.skipped, given, (found.map(|_| &()), if_exists), "IDP", name, sentence)?;
-            name_skipped(&mut plan.skipped, planned.is_none(), found, "internalId");
+            let planned = plan_one(
+                &mut plan.skipped,
+                given,
+                (found.as_ref().map(|_| &()), if_exists),
+                "IDP",
+                name,
+                sentence,
+            )?;
+            name_skipped(&mut plan.skipped, planned.is_none(), found.and_then(|found| found.internal_id));
             plan.brokers.extend(planned);
         }
         for given in objects(given, "identityProviderMappers") {
             let (name, alias) = (needed(given, "name")?, needed(given, "identityProviderAlias")?);
             let found =
-                brokers::mappers_of(&view.realm, alias).find(|other| text(other, "name") == Some(name));
+                brokers::mappers_of(&view.realm, alias).find(|other| other.name.as_deref() == Some(name));
             let sentence = || format!("Identity Provider Mapper'{name}' already exists.");
-            let is_there = found.map(|_| &());
+            let is_there = found.as_ref().map(|_| &());
             let planned =
                 plan_one(&mut plan.skipped, given, (is_there, if_exists), "IDP_MAPPER", name, sentence)?;
-            name_skipped(&mut plan.skipped, planned.is_none(), found, "id");
+            name_skipped(&mut plan.skipped, planned.is_none(), found.map(|found| found.id));
             plan.broker_mappers.extend(planned);
         }
         for given in objects(given, "groups") {
@@ -168,8 +174,8 @@ impl AsId for () {
 }
 
 /// Says the id of what was skipped last, where it is kept in a document.
-fn name_skipped(skipped: &mut [Done], is_skipped: bool, found: Option<&Rest>, member: &str) {
-    if let (Some(last), Some(found), true) = (skipped.last_mut(), found, is_skipped) {
-        text(found, member).unwrap_or_default().clone_into(&mut last.id);
+fn name_skipped(skipped: &mut [Done], is_skipped: bool, id: Option<String>) {
+    if let (Some(last), Some(id), true) = (skipped.last_mut(), id, is_skipped) {
+        last.id = id;
     }
 }

@@ -98,15 +98,16 @@ pub(super) fn build(
         }
     }
     roles.append(&mut names.made);
-    let brokers = plan.brokers.iter().map(|planned| brokers::imported(view, &planned.given));
-    let broker_mappers = plan.broker_mappers.iter().map(|planned| brokers::imported_mapper(&planned.given));
+    let brokers = plan.brokers.iter().map(|planned| brokers::imported(view, planned.given.clone()));
+    let broker_mappers =
+        plan.broker_mappers.iter().map(|planned| brokers::imported_mapper(planned.given.clone()));
     Ok(Built {
         clients,
         roles,
         groups,
         users: people,
         brokers: brokers.collect::<Result<_, _>>()?,
-        broker_mappers: broker_mappers.collect(),
+        broker_mappers: broker_mappers.collect::<Result<_, _>>()?,
     })
 }
 
@@ -142,7 +143,7 @@ pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -
     user_rows::insert_all(tx, of, &users, !view.realm.duplicate_emails_allowed).await?;
     if !built.brokers.is_empty() || !built.broker_mappers.is_empty() {
         let mut found = realms::find(tx, of).await?.ok_or(Error::NotFound("realm"))?;
-        brokers::put(&mut found.value, &built.brokers, &built.broker_mappers)?;
+        brokers::put(&mut found.value, &built.brokers, &built.broker_mappers);
         realms::update(tx, &found.value, found.ver).await?;
     }
     Ok(())

@@ -13,10 +13,7 @@ const DIRECTORY: &str = "its users sign in only with a password stored here, and
 const LISTENER: &str = "jboss-logging";
 
 pub(super) fn providers(image: &RealmImage, unbuilt: &mut Vec<String>) {
-    for broker in
-        image.parts.realm.rest.get("identityProviders").and_then(|list| list.as_array()).into_iter().flatten()
-    {
-        let alias = broker["alias"].as_str().unwrap_or_default();
+    for alias in image.parts.realm.identity_providers().map(|broker| broker.alias) {
         unbuilt.push(format!("identity provider {alias:?}: signing in through others is not built"));
     }
     if let Some(old) = image.parts.realm.rest.get("userFederationProviders").and_then(|list| list.as_array())

@@ -1,1 +1,139 @@
-//! Operations on realms.
+//! Operations on realms, their events, texts, components and identity providers.
+
+use std::sync::Arc;
+
+use keyraft_core::{
+    Error, RealmView,
+    actor::Actor,
+    brokers::{IdentityProviderInput, IdentityProviderMapperInput},
+    components::ComponentInput,
+    events::{AdminFilter, EventSettingsInput, Filter},
+    export::PartialExport,
+    import::partial::{IfExists, PartialImport},
+    input::AttributesInput,
+    realms::{Cache, RealmDocument, RealmInput, RealmPatch},
+};
+use keyraft_store::{RolesOf, role_lists};
+use serde_json::json;
+
+use super::{Lab, denied};
+use crate::support::administrator;
+
+async fn current(lab: &Lab) -> Arc<RealmView> {
+    lab.core.realm("lab").await.expect("reads").expect("exists")
+}
+
+/// Grants an admin role to `alice`, and returns her actor.
+async fn alice_with(lab: &Lab, role: &str) -> Actor {
+    let role = lab.realm.roles.iter().find(|other| other.name == role).expect("exists");
+    let (realm, alice, roles) = (&lab.realm.realm.id, &"alice".into(), std::slice::from_ref(&role.id));
+    let granted =
+        lab.core.store.write(async |tx| role_lists::add(&tx, realm, RolesOf::User(alice), roles).await);
+    granted.await.expect("grants");
+    administrator(&lab.core, &current(lab).await, "alice").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn realm_operations_deny_unprivileged_actors() {
+    let lab = Lab::with(json!({})).await;
+    let realm = &*lab.realm;
+    let document = RealmDocument([("realm".to_owned(), json!("new"))].into_iter().collect());
+    let component = &realm.components[0].id;
+
+    denied! { lab;
+        write create_realm(document.clone());
+        write update_realm(realm, &RealmInput::default());
+        write patch_realm(realm, &RealmPatch::default());
+        write delete_realm(realm);
+        write clear_cache(realm, Cache::Realm);
+        write export_partially(realm, PartialExport::default());
+        write import_partially(realm, &PartialImport::default(), IfExists::Fail);
+        write put_texts(realm, "en", &AttributesInput::default());
+        write remove_text(realm, "en", "key");
+        write remove_texts(realm, "en");
+        write create_component(realm, &ComponentInput::default());
+        write update_component(realm, component, &ComponentInput::default());
+        write delete_component(realm, component);
+        write cluster_status(realm);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
+    let lab = Lab::with(json!({})).await;
+    let realm = &*lab.realm;
+    let (provider, mapper) = (IdentityProviderInput::default(), IdentityProviderMapperInput::default());
+
+    denied! { lab;
+        read list_events(realm, Filter::default(), &[], (0, 1));
+        read list_admin_events(realm, &AdminFilter::default(), (0, 1));
+        write clear_events(realm);
+        write clear_admin_events(realm);
+        write update_event_settings(realm, &EventSettingsInput::default());
+        write create_broker(realm, &provider);
+        write update_broker(realm, "up", &provider);
+        write delete_broker(realm, "up");
+        write discover_broker_config(realm, "oidc", "not a URL");
+        write add_broker_mapper(realm, &mapper);
+        write update_broker_mapper(realm, "id", &mapper);
+        write remove_broker_mapper(realm, "id");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn realm_lists_contain_only_the_realms_that_the_actor_administers() {
+    let lab = Lab::with(json!({})).await;
+    let all = lab.core.list_realms(&Actor::system()).await.expect("lists").concat();
+    let visible = async |actor: &Actor| {
+        let listed = lab.core.list_realms(actor).await.expect("lists").concat();
+        let views = lab.core.list_realm_settings(actor, &all).await.expect("lists");
+        let listed: Vec<_> = listed.into_iter().map(|realm| realm.realm).collect();
+        (listed.join(","), views.iter().map(|view| view.realm.realm.clone()).collect::<Vec<_>>().join(","))
+    };
+
+    assert_eq!(all.len(), 3);
+    assert_eq!(visible(&lab.viewer).await, ("lab".into(), "lab".into()));
+    assert_eq!(visible(&alice_with(&lab, "query-users").await).await, ("lab".into(), String::new()));
+    for (description, actor) in &lab.outsiders {
+        let (listed, viewed) = visible(actor).await;
+        assert!(
+            ["", "other"].contains(&listed.as_str()) && viewed == listed,
+            "{description}: {listed} {viewed}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn client_export_and_cluster_status_need_more_than_managing_the_realm() {
+    let lab = Lab::with(json!({})).await;
+    let manager = alice_with(&lab, "manage-realm").await;
+    let export = async |clients| {
+        lab.core
+            .export_partially(&manager, &lab.realm, PartialExport { clients, roles_and_groups: true })
+            .await
+    };
+
+    assert!(export(false).await.is_ok());
+    assert!(matches!(export(true).await, Err(Error::Denied(_))));
+    let owner = alice_with(&lab, "realm-admin").await;
+    assert!(matches!(lab.core.cluster_status(&owner, &lab.realm).await, Err(Error::Denied(_))));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn event_settings_refuse_unknown_listeners_and_record_turning_admin_events_on_and_off() {
+    let lab = Lab::with(json!({})).await;
+    let actor = alice_with(&lab, "manage-events").await;
+    let update = async |input| lab.core.update_event_settings(&actor, &*current(&lab).await, &input).await;
+
+    let listeners = Some(vec![Some("unknown".to_owned())]);
+    let refused = update(EventSettingsInput { events_listeners: listeners, ..Default::default() }).await;
+    assert!(matches!(refused, Err(Error::Invalid { field, .. }) if field == "eventsListeners"));
+
+    for enabled in [false, true, false, false] {
+        let input = EventSettingsInput { admin_events_enabled: Some(enabled), ..Default::default() };
+        update(input).await.expect("updates");
+    }
+    let events = lab.core.list_admin_events(&actor, &lab.realm, &AdminFilter::default(), (0, 9)).await;
+    let paths: Vec<_> = events.expect("lists").into_iter().filter_map(|event| event.resource_path).collect();
+    assert_eq!(paths, ["events/config"; 2]);
+}

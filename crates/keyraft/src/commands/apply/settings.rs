@@ -2,6 +2,7 @@
 
 use anyhow::Context as _;
 use keyraft_core::policies::password::PasswordPolicy;
+use keyraft_model::realm_attribute;
 use serde_json::{Value, json};
 
 use super::{
@@ -131,7 +132,7 @@ pub(super) async fn update(pass: &mut Pass<'_>, changes: &Value, has: &Value) ->
         !(is_optional && is_unchanged(name))
     });
     if let Some(checked) = diff::merged(has, &body).as_object().filter(|_| pass.validates()) {
-        pass.preview.check_settings(checked).context("realm settings")?;
+        keyraft_core::realms::check_update(pass.preview, checked).context("realm settings")?;
     }
     pass.put("", REALM, body).await
 }
@@ -148,7 +149,8 @@ fn wanted(realm: Node<'_>, has: &Value) -> Value {
     let mut wanted = realm.wanted(&NOT_SETTINGS);
     // An attribute can be another way to set a field.
     for (attribute, value) in fields(&realm.file["attributes"]).filter(|(_, value)| *value != "") {
-        let field = if attribute == "realmReusableOtpCode" { "otpPolicyCodeReusable" } else { attribute };
+        let field =
+            if attribute == realm_attribute::REUSABLE_OTP_CODE { "otpPolicyCodeReusable" } else { attribute };
         if field.starts_with("oauth2Device") && schema::has_field(REALM, field) {
             wanted[field] = value.clone();
         } else if let Some(value) = realm.full.get(field).filter(|_| !NOT_SETTINGS.contains(&field))
@@ -158,7 +160,12 @@ fn wanted(realm: Node<'_>, has: &Value) -> Value {
         }
     }
     retain(wanted.get_mut("attributes"), |name| {
-        let prefixes = ["_browser_header.", "client-policies.", "webAuthnPolicy", "realmReusableOtpCode"];
+        let prefixes = [
+            realm_attribute::BROWSER_HEADER_PREFIX,
+            "client-policies.",
+            "webAuthnPolicy",
+            realm_attribute::REUSABLE_OTP_CODE,
+        ];
         !schema::has_field(REALM, name) && !prefixes.iter().any(|prefix| name.starts_with(prefix))
     });
     if let Some(Value::String(level)) = wanted.get_mut("sslRequired") {
