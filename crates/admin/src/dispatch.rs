@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use axum::{
-    body::{Bytes, to_bytes},
+    body::Bytes,
     extract::{Request, State},
     response::Response,
 };
@@ -212,7 +212,7 @@ fn limit(route: &Route) -> usize {
 }
 
 async fn read(body: axum::body::Body, limit: usize) -> Result<Bytes, Error> {
-    to_bytes(body, limit).await.map_err(|_| {
+    keyraft_web::body::read(Request::new(body), limit).await.map_err(|_| {
         Error::Plain(StatusCode::PAYLOAD_TOO_LARGE, "HTTP 413 Request Entity Too Large".to_owned())
     })
 }

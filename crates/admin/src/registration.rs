@@ -8,7 +8,6 @@ mod caller;
 mod described;
 
 use axum::{
-    body::to_bytes,
     extract::{Request, State},
     response::Response,
 };
@@ -149,7 +148,7 @@ impl Desk {
         if !kind.is_empty() && !kind.eq_ignore_ascii_case("application/json") {
             return Err(Error::wrong_media_type());
         }
-        let bytes = to_bytes(request.into_body(), MAX_BODY).await.map_err(|_| {
+        let bytes = keyraft_web::body::read(request, MAX_BODY).await.map_err(|_| {
             Error::Plain(StatusCode::PAYLOAD_TOO_LARGE, "HTTP 413 Request Entity Too Large".to_owned())
         })?;
         let read = match self.words {

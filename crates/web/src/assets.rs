@@ -1,21 +1,27 @@
-//! Styles, scripts and icons: compiled in, joined, hashed and compressed once.
+//! Styles, scripts and icons: compiled in, joined and hashed once.
 //!
 //! A file's address holds a hash of its bytes, so it may be cached for a year and never be stale. A page
 //! made by a node of another release asks for another hash: it gets our file of that name, uncached,
 //! because a page without styles is worse than one with slightly newer ones. Nothing is read from disk
 //! at run time, and no name from a request ever becomes a path.
+//!
+//! These are the only responses that are compressed. Pages and JSON hold secrets beside text that an attacker can
+//! choose, and their compressed length would reveal those secrets (BREACH).
 
-use std::io::Write as _;
 use std::sync::LazyLock;
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::Path;
+use axum::extract::{Path, Request};
+use axum::middleware::map_response;
 use axum::response::Response;
 use axum::routing::get;
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, StatusCode, header};
+use http::{Extensions, HeaderMap, HeaderValue, StatusCode, Version, header};
 use sha2::{Digest as _, Sha256};
+use tower::ServiceBuilder;
+use tower_http::CompressionLevel;
+use tower_http::compression::{CompressionBody, CompressionLayer};
 
 use crate::accept;
 
@@ -44,7 +50,6 @@ struct File {
     path: String,
     etag: HeaderValue,
     raw: Bytes,
-    gzip: Bytes,
 }
 
 const TOKENS: &str = include_str!("../../../web/styles/tokens.css");
@@ -74,7 +79,32 @@ pub fn path(asset: Asset) -> &'static str {
 
 /// The route that serves the files.
 pub fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
-    Router::new().route("/resources/{hash}/{name}", get(serve))
+    let is_file = |status: StatusCode, _: Version, _: &HeaderMap, _: &Extensions| status == StatusCode::OK;
+    let compression = ServiceBuilder::new()
+        .layer(map_response(with_length))
+        .map_request(gzip_or_identity)
+        .layer(CompressionLayer::new().quality(CompressionLevel::Best).compress_when(is_file));
+    Router::new().route("/resources/{hash}/{name}", get(serve).route_layer(compression))
+}
+
+/// Reduces `Accept-Encoding` to `gzip` or nothing. `tower-http` would answer 406 to a client that accepts neither.
+fn gzip_or_identity(mut request: Request) -> Request {
+    let headers = request.headers_mut();
+    if accept::encoding(headers, "gzip") {
+        headers.insert(header::ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
+    } else {
+        headers.remove(header::ACCEPT_ENCODING);
+    }
+    request
+}
+
+/// Buffers the compressed stream, so that the response has a `Content-Length`.
+async fn with_length(response: Response<CompressionBody<Body>>) -> Response {
+    let (parts, body) = response.into_parts();
+    match axum::body::to_bytes(Body::new(body), usize::MAX).await {
+        Ok(bytes) => Response::from_parts(parts, bytes.into()),
+        Err(_) => answer(StatusCode::INTERNAL_SERVER_ERROR, Body::empty()),
+    }
 }
 
 /// A page's markup with its files' addresses made relative, to be opened from a folder that holds [`files`].
@@ -93,11 +123,10 @@ async fn serve(Path((hash, name)): Path<(String, String)>, headers: HeaderMap) -
     };
     let current = file.path.split('/').nth(2) == Some(hash.as_str());
     let known = headers.get_all(header::IF_NONE_MATCH).iter().any(|tag| tag == file.etag);
-    let packed = accept::encoding(&headers, "gzip");
-    let mut response = match (known, packed) {
-        (true, _) => answer(StatusCode::NOT_MODIFIED, Body::empty()),
-        (false, true) => answer(StatusCode::OK, file.gzip.clone().into()),
-        (false, false) => answer(StatusCode::OK, file.raw.clone().into()),
+    let mut response = if known {
+        answer(StatusCode::NOT_MODIFIED, Body::empty())
+    } else {
+        answer(StatusCode::OK, file.raw.clone().into())
     };
     let cache = if current { "public, max-age=31536000, immutable" } else { "no-cache" };
     let headers = response.headers_mut();
@@ -105,9 +134,6 @@ async fn serve(Path((hash, name)): Path<(String, String)>, headers: HeaderMap) -
     headers.insert(header::ETAG, file.etag.clone());
     headers.insert(header::VARY, HeaderValue::from_static("Accept-Encoding"));
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(file.kind));
-    if packed && !known {
-        headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-    }
     response
 }
 
@@ -121,19 +147,12 @@ fn file(name: &'static str, kind: &'static str, text: String) -> File {
     let digest = Sha256::digest(text.as_bytes());
     let hash = format!("{:x}", Bytes::copy_from_slice(&digest[..8]));
     let etag = HeaderValue::try_from(format!("\"{hash}\"")).expect("hexadecimal digits are a header value");
-    let gzip = packed(text.as_bytes());
     let path = format!("/resources/{hash}/{name}");
-    File { name, kind, path, etag, raw: text.into(), gzip: gzip.into() }
-}
-
-fn packed(bytes: &[u8]) -> Vec<u8> {
-    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
-    encoder.write_all(bytes).and_then(|()| encoder.finish()).expect("writing to memory does not fail")
+    File { name, kind, path, etag, raw: text.into() }
 }
 
 #[cfg(test)]
 mod tests {
-    use http::Request;
     use tower::ServiceExt as _;
 
     use super::*;
@@ -191,5 +210,21 @@ mod tests {
         assert!(plain.headers().get("content-encoding").is_none());
         assert_eq!(packed.headers()["content-encoding"], "gzip");
         assert_eq!(again.status(), StatusCode::NOT_MODIFIED);
+    }
+
+    #[tokio::test]
+    async fn compressed_asset_has_a_length_and_no_encoding_is_refused() {
+        let raw = FILES[Asset::SignInStyle as usize].raw.len();
+        for (accepted, is_gzip) in
+            [("gzip", true), ("*", true), ("gzip;q=0", false), ("br, identity;q=0", false)]
+        {
+            let response = fetch(path(Asset::SignInStyle), accepted, None).await;
+            let headers = response.headers();
+            let length: usize = headers["content-length"].to_str().unwrap().parse().unwrap();
+
+            assert_eq!(response.status(), StatusCode::OK, "{accepted}");
+            assert_eq!((headers.contains_key("content-encoding"), length < raw), (is_gzip, is_gzip));
+            assert_eq!(headers.get_all("vary").iter().collect::<Vec<_>>(), ["Accept-Encoding"]);
+        }
     }
 }

@@ -4,20 +4,21 @@
 //! whatever comes back (a 503 also says when to come again), the check of the path, whether this node may speak
 //! at all, the settling of names, and a net under panics. The order matters: refusals and failures get the
 //! headers too, and a handler never sees an unchecked path.
+//!
+//! The request id, the request's span and the catching of panics are layers of `tower-http`.
 
+use std::any::Any;
 use std::convert::Infallible;
 use std::future::Future;
 use std::net::SocketAddr;
-use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{ConnectInfo, Request};
-use axum::response::Response;
-use axum::routing::Route;
-use axum::routing::future::RouteFuture;
+use axum::response::{IntoResponse, Response};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -25,13 +26,16 @@ use keyraft_model::Realm;
 use percent_encoding::percent_decode_str;
 use quick_cache::sync::Cache;
 use tokio::time::timeout;
-use tower::Service;
-use tower::layer::layer_fn;
-use tracing::Instrument as _;
+use tower::{Service, ServiceBuilder};
+use tower_http::catch_panic::CatchPanicLayer;
+use tower_http::request_id::SetRequestIdLayer;
+use tower_http::trace::TraceLayer;
+use tracing::Span;
 
 use crate::failure::{HERE, Here};
 use crate::headers::{BodyKind, BrowserHeaders};
 use crate::hostname::Hostname;
+use crate::request_id::{self, MakeRandomId};
 use crate::{RequestId, RequestOrigin, failure, guard};
 
 /// Where the layers find a realm's security headers, and learn whether what this node knows is current.
@@ -95,24 +99,62 @@ pub fn layers<R: RealmSource>(router: Router, hostname: Arc<Hostname>, realms: R
     let router = router.fallback(failure::not_found).method_not_allowed_fallback(failure::wrong_method);
     let root = Arc::from(hostname.relative_path.trim_end_matches('/'));
     let kit = Arc::new(Kit { hostname, root, realms, headers: Headers::new() });
-    router.layer(layer_fn(move |below| Around { kit: Arc::clone(&kit), below }))
+    // The default callbacks would log every request.
+    let trace = TraceLayer::new_for_http()
+        .make_span_with(request_span)
+        .on_request(())
+        .on_response(())
+        .on_body_chunk(())
+        .on_eos(())
+        .on_failure(());
+    router.layer(
+        ServiceBuilder::new()
+            .map_request(request_id::without_callers_id)
+            .layer(SetRequestIdLayer::new(request_id::HEADER, MakeRandomId))
+            .layer(trace)
+            .layer_fn(move |below| Around { kit: Arc::clone(&kit), below })
+            .layer(CatchPanicLayer::custom(mark_panic)),
+    )
+}
+
+/// Creates the span that puts the request id on every log line, and adds the id to the exported span, if any.
+fn request_span(request: &Request) -> Span {
+    let id = RequestId::of(request.extensions());
+    Span::current().record("keyraft.request_id", tracing::field::display(id));
+    // Of the highest level, or a log of warnings alone would lose the ids that people are shown.
+    tracing::error_span!("request", %id)
+}
+
+/// Marks the response of a handler that panicked. [`Around`] renders it, because the format depends on the request.
+#[derive(Clone, Copy)]
+struct Panicked;
+
+fn mark_panic(_: Box<dyn Any + Send>) -> Response {
+    tracing::error!("a handler panicked");
+    let mut response = Response::new(Body::empty());
+    response.extensions_mut().insert(Panicked);
+    response
 }
 
 /// The layers around one route. A service of its own and no function for `from_fn`, which clones and boxes what lies
 /// below it several times for every request.
 #[derive(Clone)]
-struct Around<R> {
+struct Around<R, S> {
     kit: Arc<Kit<R>>,
-    below: Route,
+    below: S,
 }
 
-impl<R: RealmSource> Service<Request> for Around<R> {
+impl<R, S> Service<Request> for Around<R, S>
+where
+    R: RealmSource,
+    S: Service<Request, Response: IntoResponse, Error = Infallible, Future: Send> + Clone + Send + 'static,
+{
     type Response = Response;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Response, Infallible>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        <Route as Service<Request>>::poll_ready(&mut self.below, cx)
+        self.below.poll_ready(cx)
     }
 
     fn call(&mut self, request: Request) -> Self::Future {
@@ -129,7 +171,11 @@ impl<R: RealmSource> Service<Request> for Around<R> {
     }
 }
 
-impl<R: RealmSource> Around<R> {
+impl<R, S> Around<R, S>
+where
+    R: RealmSource,
+    S: Service<Request, Response: IntoResponse, Error = Infallible, Future: Send> + Clone + Send + 'static,
+{
     /// Serves what may be served, or says why not; `is_known`: what this node knows is current, or nobody minds.
     fn serve(
         &mut self,
@@ -137,9 +183,7 @@ impl<R: RealmSource> Around<R> {
         is_known: bool,
     ) -> BoxFuture<'static, Result<Response, Infallible>> {
         let kit = Arc::clone(&self.kit);
-        let id = RequestId::random();
-        // Of the highest level, or a log of warnings alone would lose the ids that people are shown.
-        let span = tracing::error_span!("request", %id);
+        let id = RequestId::of(request.extensions());
         let mut here = Here { root: Arc::clone(&kit.root), id };
         let (asked, wishes) = (BodyKind::of(request.headers()), wishes(request.headers()));
         let realm = realm_in(request.uri().path(), &kit.hostname.relative_path);
@@ -148,19 +192,22 @@ impl<R: RealmSource> Around<R> {
         if let Some(origin) = origin.filter(|origin| origin.root != *here.root) {
             here.root = Arc::from(origin.root.as_str());
         }
-        let below = admitted.map(|request| self.below.call(request));
+        let below = admitted.map(|request| self.below.call(request).map(IntoResponse::into_response));
         let answered = HERE.scope(here, async move {
             let mut response = match below {
-                Ok(below) => caught(below, &wishes, id).await,
+                Ok(below) => below.await,
                 Err(refusal) => *refusal,
             };
+            if response.extensions().get::<Panicked>().is_some() {
+                response = failure::internal(&wishes, Some(id));
+            }
             kit.put_headers(realm, asked, &mut response).await;
             if response.status() == StatusCode::INTERNAL_SERVER_ERROR {
                 name(id, &mut response);
             }
             Ok(response)
         });
-        answered.instrument(span).boxed()
+        answered.boxed()
     }
 }
 
@@ -207,7 +254,7 @@ impl<R: RealmSource> Kit<R> {
 /// Says on an answer of 500 under which id the log has the reason: its body is Keycloak's and has no place for it.
 fn name(id: RequestId, response: &mut Response) {
     if let Ok(id) = HeaderValue::from_str(&id.to_string()) {
-        response.headers_mut().insert("x-request-id", id);
+        response.headers_mut().insert(request_id::HEADER, id);
     }
 }
 
@@ -220,15 +267,6 @@ fn wishes(headers: &HeaderMap) -> HeaderMap {
         }
     }
     kept
-}
-
-/// A panic in one request must not take the connection's other requests with it.
-async fn caught(below: RouteFuture<Infallible>, asked: &HeaderMap, id: RequestId) -> Response {
-    let Ok(Ok(response)) = AssertUnwindSafe(below).catch_unwind().await else {
-        tracing::error!("a handler panicked");
-        return failure::internal(asked, Some(id));
-    };
-    response
 }
 
 /// What says nothing about anybody: discovery, public keys, static files.
@@ -263,7 +301,6 @@ fn realm_in(path: &str, root: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use axum::body::Body;
     use axum::response::Html;
     use axum::routing::get;
     use tower::ServiceExt as _;
@@ -375,6 +412,26 @@ mod tests {
             (StatusCode::INTERNAL_SERVER_ERROR, "SAMEORIGIN")
         );
         assert!(body.contains("<title>Error:") && !body.contains("a bug"));
+    }
+
+    #[tokio::test]
+    async fn request_id_is_never_the_callers_and_is_sent_only_with_a_500() {
+        let routes = Router::new()
+            .route("/id", get(|id: RequestId| async move { format!("{id} {}", RequestId::current()) }))
+            .route("/panic", get(panics));
+        let hostname = Arc::new(Hostname { follow_host: true, ..Hostname::default() });
+        let wrapped = layers(routes, hostname, Shop { knows: Knows::Now });
+        let send = |path| {
+            let request = Request::get(path).header("host", "id.test").header("x-request-id", "AAAA-AAAA");
+            wrapped.clone().oneshot(request.body(Body::empty()).unwrap())
+        };
+
+        assert_ne!(send("/panic").await.unwrap().headers()["x-request-id"], "AAAA-AAAA");
+        let response = send("/id").await.unwrap();
+        assert!(!response.headers().contains_key("x-request-id"));
+        let body = axum::body::to_bytes(response.into_body(), 100).await.unwrap();
+        let (extracted, current) = std::str::from_utf8(&body).unwrap().split_once(' ').unwrap();
+        assert!(extracted == current && current != "AAAA-AAAA", "{extracted} {current}");
     }
 
     #[tokio::test]

@@ -7,6 +7,7 @@
 
 pub mod accept;
 pub mod assets;
+pub mod body;
 pub mod cookies;
 pub mod csrf;
 pub mod device;

@@ -4,8 +4,10 @@ use std::fmt;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use axum::extract::FromRequestParts;
+use axum::extract::{FromRequestParts, Request};
 use http::request::Parts;
+use http::{Extensions, HeaderName, HeaderValue};
+use tower_http::request_id::{MakeRequestId, RequestId as HeaderId};
 use uuid::Uuid;
 
 use crate::failure::HERE;
@@ -13,6 +15,9 @@ use crate::failure::HERE;
 /// Eight characters that can be read out on the telephone: no I, L, O or U.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RequestId([u8; 8]);
+
+/// The header that carries the id.
+pub(crate) const HEADER: HeaderName = HeaderName::from_static("x-request-id");
 
 const LETTERS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
@@ -33,14 +38,43 @@ impl RequestId {
         let letter = |at: usize| LETTERS[usize::from(u8::try_from(folded >> (at * 5) & 31).unwrap_or(0))];
         Self(std::array::from_fn(letter))
     }
+
+    /// Reads the id that `SetRequestIdLayer` assigned, or creates one if the request did not pass that layer.
+    pub(crate) fn of(extensions: &Extensions) -> Self {
+        let text = extensions.get::<HeaderId>().map(|id| id.header_value().as_bytes());
+        let letters = text.and_then(|text| Some([*text.first_chunk::<4>()?, *text.last_chunk::<4>()?]));
+        letters.and_then(|letters| letters.as_flattened().try_into().ok()).map_or_else(Self::random, Self)
+    }
+
+    /// The id as it is shown: two groups of four characters.
+    fn text(self) -> [u8; 9] {
+        let mut text = [b'-'; 9];
+        text[..4].copy_from_slice(&self.0[..4]);
+        text[5..].copy_from_slice(&self.0[4..]);
+        text
+    }
+}
+
+/// Generates the ids for `SetRequestIdLayer`.
+#[derive(Clone, Copy)]
+pub(crate) struct MakeRandomId;
+
+impl MakeRequestId for MakeRandomId {
+    fn make_request_id<B>(&mut self, _: &http::Request<B>) -> Option<HeaderId> {
+        HeaderValue::from_bytes(&RequestId::random().text()).ok().map(HeaderId::new)
+    }
+}
+
+/// Removes an id that the caller sent, which `SetRequestIdLayer` would adopt. Prevents log forging.
+pub(crate) fn without_callers_id(mut request: Request) -> Request {
+    request.headers_mut().remove(HEADER);
+    request
 }
 
 impl fmt::Display for RequestId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Every request is named once at least: in one piece.
-        let (start, end) = self.0.split_at(4);
-        let text = [start, b"-", end].concat();
-        f.write_str(std::str::from_utf8(&text).unwrap_or_default())
+        f.write_str(std::str::from_utf8(&self.text()).unwrap_or_default())
     }
 }
 

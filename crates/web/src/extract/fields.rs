@@ -4,8 +4,9 @@ use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use http::{HeaderMap, StatusCode, header};
-use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use percent_encoding::percent_decode;
+
+use crate::body::{self, BodyError};
 
 /// The most bytes that a form may have.
 pub const MAX_BODY: usize = 64 * 1024;
@@ -137,14 +138,15 @@ impl<S: Send + Sync> FromRequest<S> for Form {
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Response> {
         let (is_form, is_latin_1) = (is_form(request.headers()), is_latin_1(request.headers()));
-        let body = Limited::new(request.into_body(), MAX_BODY).collect().await.map_err(|error| {
-            if error.downcast_ref::<LengthLimitError>().is_some() { too_large() } else { unreadable() }
+        let body = body::read(request, MAX_BODY).await.map_err(|error| match error {
+            BodyError::TooLarge => too_large(),
+            BodyError::Unreadable => unreadable(),
         })?;
         if !is_form {
             return Ok(Self::default());
         }
         let decoded = if is_latin_1 { decoded_latin_1 } else { decoded };
-        Fields::read_with(&body.to_bytes(), decoded).map(Self).ok_or_else(too_large)
+        Fields::read_with(&body, decoded).map(Self).ok_or_else(too_large)
     }
 }
 
