@@ -173,7 +173,7 @@ fn signed(proof: &str) -> Result<(String, Map<String, Value>), ProofError> {
     }
     let key = VerifyingKey::from_jwk(jwk).map_err(|_| ProofError::Signature)?;
     let thumbprint = key.public_key().ok_or(ProofError::Signature)?.thumbprint();
-    let verified = jose::verify([&key], &ALGORITHMS, proof).map_err(|_| ProofError::Signature)?;
+    let verified = jose::verify_inbound([&key], &ALGORITHMS, proof).map_err(|_| ProofError::Signature)?;
     Ok((thumbprint, verified.claims))
 }
 

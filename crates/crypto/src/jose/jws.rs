@@ -7,7 +7,7 @@ use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 
-use super::json;
+use super::{inbound, json};
 use crate::keys::{Algorithm, SigningKey, VerifyingKey};
 use crate::{Error, encoding};
 
@@ -188,6 +188,29 @@ pub fn verify<'k>(
     allowed: &[Algorithm],
     token: &str,
 ) -> Result<Verified, Error> {
+    verify_with(keys, allowed, token, VerifyingKey::verifies)
+}
+
+/// Verifies a JWT that another party signed, such as a client assertion, a request object or a `DPoP` proof.
+///
+/// The rules are those of [`verify`], and the `jsonwebtoken` crate checks the signature.
+///
+/// # Errors
+/// As [`verify`].
+pub fn verify_inbound<'k>(
+    keys: impl IntoIterator<Item = &'k VerifyingKey>,
+    allowed: &[Algorithm],
+    token: &str,
+) -> Result<Verified, Error> {
+    verify_with(keys, allowed, token, inbound::verifies)
+}
+
+fn verify_with<'k>(
+    keys: impl IntoIterator<Item = &'k VerifyingKey>,
+    allowed: &[Algorithm],
+    token: &str,
+    verifies: fn(&VerifyingKey, Algorithm, &[u8], &[u8]) -> bool,
+) -> Result<Verified, Error> {
     let Unverified { header, claims, signed, signature } = decode_unverified(token)?;
     let algorithm = allowed
         .iter()
@@ -206,7 +229,7 @@ pub fn verify<'k>(
     let fitting = keys.into_iter().filter(|key| key.fits(algorithm) && named(key));
     let mut refusal = Error::NoKeyFits;
     for key in fitting.take(MAX_TRIES) {
-        if key.verifies(algorithm, signed.as_bytes(), &signature) {
+        if verifies(key, algorithm, signed.as_bytes(), &signature) {
             return Ok(Verified { header, algorithm, claims });
         }
         refusal = Error::SignatureInvalid;

@@ -5,6 +5,7 @@
 //! base64url, more than 64 KiB. `jwk`, `jku`, `x5c` and `x5u` in a header are data, never keys.
 
 mod half_hash;
+mod inbound;
 mod json;
 mod jwks;
 mod jws;
@@ -15,5 +16,8 @@ mod tests;
 pub use half_hash::half_hash;
 pub use json::parse_object;
 pub use jwks::parse_jwks;
-pub use jws::{Header, HeaderFields, MAX_TOKEN_BYTES, Unverified, Verified, decode_unverified, sign, verify};
+pub use jws::{
+    Header, HeaderFields, MAX_TOKEN_BYTES, Unverified, Verified, decode_unverified, sign, verify,
+    verify_inbound,
+};
 pub use numeric_date::numeric_date;

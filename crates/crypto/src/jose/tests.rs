@@ -21,6 +21,38 @@ fn raw(key: &SigningKey, header: &str, claims: &str) -> String {
     format!("{signed}.{signature}")
 }
 
+/// Runs both verifiers, which must agree on every token of these tests.
+fn verify<const N: usize>(
+    keys: [&VerifyingKey; N],
+    allowed: &[Algorithm],
+    token: &str,
+) -> Result<Verified, Error> {
+    let (own, inbound) = (super::verify(keys, allowed, token), verify_inbound(keys, allowed, token));
+    assert_eq!(format!("{own:?}"), format!("{inbound:?}"));
+    own
+}
+
+#[test]
+fn every_algorithm_verifies_and_rejects_a_changed_payload() {
+    let rsa = KeyMaterial::generate_rsa(crate::keys::RsaBits::B2048, "demo", 0).unwrap();
+    for algorithm in Algorithm::ALL {
+        let key = match algorithm.curve() {
+            Some(curve) => KeyMaterial::generate_ec(curve).unwrap().signing_key(algorithm).unwrap(),
+            None if algorithm.is_symmetric() => hmac_key(algorithm),
+            None if algorithm == Algorithm::EdDSA => {
+                KeyMaterial::generate_ed25519().unwrap().signing_key(algorithm).unwrap()
+            }
+            None => rsa.signing_key(algorithm).unwrap(),
+        };
+        let token = raw(&key, &format!(r#"{{"alg":"{algorithm}","x5c":7}}"#), "{}");
+        let changed = token.replace(".e30.", &format!(".{}.", encoding::base64url(b"{ }")));
+
+        assert!(verify([key.verifying_key()], &[algorithm], &token).is_ok(), "{algorithm}");
+        let rejected = verify([key.verifying_key()], &[algorithm], &changed);
+        assert!(matches!(rejected, Err(Error::SignatureInvalid)), "{algorithm}");
+    }
+}
+
 #[test]
 fn a_signed_token_verifies_and_gives_its_claims() {
     let key = key();

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use aws_lc_rs::{hmac, signature::ED25519, signature::ParsedPublicKey};
+use jsonwebtoken::DecodingKey;
 use serde_json::{Map, Value};
 
 use super::algorithm::Algorithm;
@@ -25,7 +26,7 @@ struct Inner {
 
 enum Material {
     Public { key: PublicKey, parsed: Box<Parsed> },
-    Hmac(Box<hmac::Key>),
+    Hmac { key: Box<hmac::Key>, decoding: DecodingKey },
 }
 
 /// AWS-LC's objects, one per algorithm, made when first needed: the library ties them to one algorithm.
@@ -60,7 +61,10 @@ impl VerifyingKey {
         if secret.is_empty() {
             return Err(Error::KeyUnusable("empty secret"));
         }
-        let material = Material::Hmac(Box::new(hmac::Key::new(hmac, secret)));
+        let material = Material::Hmac {
+            key: Box::new(hmac::Key::new(hmac, secret)),
+            decoding: DecodingKey::from_secret(secret),
+        };
         Ok(Self(Arc::new(Inner { kid, algorithm: Some(algorithm), material })))
     }
 
@@ -111,7 +115,7 @@ impl VerifyingKey {
     pub fn public_key(&self) -> Option<&PublicKey> {
         match &self.0.material {
             Material::Public { key, .. } => Some(key),
-            Material::Hmac(_) => None,
+            Material::Hmac { .. } => None,
         }
     }
 
@@ -122,9 +126,21 @@ impl VerifyingKey {
             Material::Public { key: PublicKey::Rsa { .. }, .. } => algorithm.rsa_parameters().is_some(),
             Material::Public { key: PublicKey::Ec { curve, .. }, .. } => algorithm.curve() == Some(*curve),
             Material::Public { key: PublicKey::Ed25519 { .. }, .. } => algorithm == Algorithm::EdDSA,
-            Material::Hmac(_) => algorithm.is_symmetric(),
+            Material::Hmac { .. } => algorithm.is_symmetric(),
         };
         kind && self.0.algorithm.is_none_or(|bound| bound == algorithm)
+    }
+
+    /// The key in the form that `jsonwebtoken` takes. Its size was checked when this value was created.
+    pub(crate) fn decoding_key(&self) -> DecodingKey {
+        match &self.0.material {
+            Material::Public { key, .. } => match key {
+                PublicKey::Rsa { .. } => DecodingKey::from_rsa_der(&key.raw()),
+                PublicKey::Ec { .. } => DecodingKey::from_ec_der(&key.raw()),
+                PublicKey::Ed25519 { .. } => DecodingKey::from_ed_der(&key.raw()),
+            },
+            Material::Hmac { decoding, .. } => decoding.clone(),
+        }
     }
 
     /// Whether `signature` over `message` is this key's.
@@ -136,7 +152,7 @@ impl VerifyingKey {
             Material::Public { key, parsed } => {
                 parsed.get(key, algorithm).is_some_and(|parsed| parsed.verify_sig(message, signature).is_ok())
             }
-            Material::Hmac(key) => hmac::verify(key, message, signature).is_ok(),
+            Material::Hmac { key, .. } => hmac::verify(key, message, signature).is_ok(),
         }
     }
 }

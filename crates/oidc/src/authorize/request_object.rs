@@ -222,7 +222,8 @@ async fn read(
             .await
             .unwrap_or_default()
     };
-    let verified = jose::verify(&keys, &[algorithm], object).map_err(|_| RequestObjectError::Signature)?;
+    let verified =
+        jose::verify_inbound(&keys, &[algorithm], object).map_err(|_| RequestObjectError::Signature)?;
     check_audience(&verified.claims, &asked.issuer)?;
     Ok(verified.claims)
 }

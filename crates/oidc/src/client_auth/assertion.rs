@@ -163,7 +163,7 @@ fn verify(
     assertion: &str,
 ) -> Result<Map<String, Value>, AssertionError> {
     use keyraft_crypto::Error;
-    match jose::verify(keys, allowed, assertion) {
+    match jose::verify_inbound(keys, allowed, assertion) {
         Ok(verified) => Ok(verified.claims),
         Err(Error::AlgorithmNotAllowed(_)) => Err(AssertionError::Algorithm),
         Err(Error::NoKeyFits) => Err(AssertionError::NoKey),
@@ -177,7 +177,7 @@ fn verify_by_secret(client: &Client, assertion: &str) -> Result<Map<String, Valu
     if keys.is_empty() {
         return Err(ClientAuthError::WrongProof);
     }
-    match jose::verify(&keys, &allowed(client, &SYMMETRIC), assertion) {
+    match jose::verify_inbound(&keys, &allowed(client, &SYMMETRIC), assertion) {
         Ok(verified) => Ok(verified.claims),
         Err(Error::AlgorithmNotAllowed(_)) => Err(AssertionError::SecretAlgorithm.into()),
         Err(_) => Err(AssertionError::SecretSignature.into()),
