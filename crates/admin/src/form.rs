@@ -1,77 +1,61 @@
 //! Bodies that are forms with files (`multipart/form-data`, RFC 7578), which a few operations take.
 
+use std::convert::Infallible;
+
+use axum::body::Bytes;
+use futures::{FutureExt as _, stream};
 use http::header;
 
 use crate::context::Context;
 
 /// A field, and what it holds.
 #[derive(Debug)]
-pub(crate) struct Field<'a> {
+pub(crate) struct Field {
     name: String,
     /// What it holds.
-    pub(crate) content: &'a [u8],
+    pub(crate) content: Bytes,
 }
 
 /// The fields of a form.
 #[derive(Debug)]
-pub(crate) struct Form<'a>(Vec<Field<'a>>);
+pub(crate) struct Form(Vec<Field>);
 
-impl<'a> Form<'a> {
+impl Form {
     /// The form that a request brings; none: its body is something else.
-    pub(crate) fn of(cx: &'a Context) -> Option<Self> {
+    pub(crate) fn of(cx: &Context) -> Option<Self> {
         let kind = cx.headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
         let (kind, parameters) = kind.split_once(';')?;
         if !kind.trim().eq_ignore_ascii_case("multipart/form-data") {
             return None;
         }
+        // `multer::parse_boundary` rejects an unquoted boundary that contains `=`, which some clients send.
         let boundary =
             parameters.split(';').find_map(|parameter| parameter.trim().strip_prefix("boundary="))?;
-        Some(Self(read(&cx.body, boundary.trim_matches('"'))))
+        Some(Self(read(cx.body.clone(), boundary.trim_matches('"'))))
     }
 
     /// What the field of that name holds.
-    pub(crate) fn get(&self, name: &str) -> Option<&'a [u8]> {
-        self.0.iter().find(|field| field.name == name).map(|field| field.content)
+    pub(crate) fn get(&self, name: &str) -> Option<&[u8]> {
+        self.0.iter().find(|field| field.name == name).map(|field| &*field.content)
     }
 
     /// What the field of that name holds, as text.
-    pub(crate) fn text(&self, name: &str) -> Option<&'a str> {
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
         std::str::from_utf8(self.get(name)?).ok().map(str::trim)
     }
 }
 
-fn read<'a>(body: &'a [u8], boundary: &str) -> Vec<Field<'a>> {
-    let mark = format!("--{boundary}");
+/// Parses the named parts of a body, up to the first malformed one.
+fn read(body: Bytes, boundary: &str) -> Vec<Field> {
+    let mut parts = multer::Multipart::new(stream::iter([Ok::<_, Infallible>(body)]), boundary);
     let mut fields = Vec::new();
-    let mut rest = behind(body, mark.as_bytes());
-    while let Some(part) = rest {
-        let Some(part) = part.strip_prefix(b"\r\n") else { break };
-        let end = find(part, format!("\r\n{mark}").as_bytes());
-        let Some((whole, after)) = end.map(|at| (&part[..at], &part[at..])) else { break };
-        if let Some(at) = find(whole, b"\r\n\r\n")
-            && let Some(name) = name_of(&whole[..at])
-        {
-            fields.push(Field { name, content: &whole[at + 4..] });
-        }
-        rest = behind(after, mark.as_bytes());
+    // The whole body is in memory, so no future is ever pending.
+    while let Some(Ok(Some(part))) = parts.next_field().now_or_never() {
+        let name = part.name().map(str::to_owned);
+        let Some(Ok(content)) = part.bytes().now_or_never() else { break };
+        fields.extend(name.map(|name| Field { name, content }));
     }
     fields
-}
-
-/// The name in a part's `Content-Disposition`.
-fn name_of(head: &[u8]) -> Option<String> {
-    let head = std::str::from_utf8(head).ok()?;
-    let line = head.lines().find(|line| line.to_ascii_lowercase().starts_with("content-disposition:"))?;
-    let name = line.split(';').find_map(|parameter| parameter.trim().strip_prefix("name="))?;
-    Some(name.trim_matches('"').to_owned())
-}
-
-fn find(text: &[u8], wanted: &[u8]) -> Option<usize> {
-    text.windows(wanted.len()).position(|window| window == wanted)
-}
-
-fn behind<'a>(text: &'a [u8], wanted: &[u8]) -> Option<&'a [u8]> {
-    find(text, wanted).map(|at| &text[at + wanted.len()..])
 }
 
 #[cfg(test)]
@@ -83,7 +67,7 @@ mod tests {
         let body = b"--XX\r\nContent-Disposition: form-data; name=\"a\"\r\n\r\none\r\n--XX\r\n\
             content-disposition: form-data; name=\"file\"; filename=\"f\"\r\nContent-Type: x/y\r\n\r\n\x00\r\n\xff\r\n--XX--\r\n";
 
-        let form = Form(read(body, "XX"));
+        let form = Form(read(Bytes::from_static(body), "XX"));
 
         assert_eq!(form.text("a"), Some("one"));
         assert_eq!(form.get("file"), Some(&b"\x00\r\n\xff"[..]));
@@ -93,7 +77,7 @@ mod tests {
     #[test]
     fn broken_forms_have_no_fields() {
         for body in [&b""[..], b"--XX", b"--XX\r\n", b"--XX\r\nnope\r\n", b"--XX--"] {
-            assert!(read(body, "XX").is_empty());
+            assert!(read(Bytes::from_static(body), "XX").is_empty());
         }
     }
 }

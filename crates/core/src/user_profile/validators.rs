@@ -247,15 +247,9 @@ fn is_iso_date(value: &str) -> bool {
 }
 
 fn is_date(year: u16, month: u16, day: u16) -> bool {
-    let leap = (year.is_multiple_of(4) && !year.is_multiple_of(100)) || year.is_multiple_of(400);
-    let last = match month {
-        1 | 3 | 5 | 7 | 8 | 10 | 12 => 31,
-        4 | 6 | 9 | 11 => 30,
-        2 if leap => 29,
-        2 => 28,
-        _ => return false,
-    };
-    (1..=last).contains(&day)
+    // The calendar repeats every 400 years, and jiff's years end at 9999.
+    let (Ok(month), Ok(day)) = (month.try_into(), day.try_into()) else { return false };
+    jiff::civil::Date::new((year % 400).cast_signed(), month, day).is_ok()
 }
 
 /// Characters that neither a user name nor a person's name has: they mean something in HTML, LDAP, paths or SQL.

@@ -1,6 +1,7 @@
 //! A public key as numbers: from JWK, certificate or `SubjectPublicKeyInfo`, to DER, key id and thumbprint.
 
 use serde_json::{Map, Value};
+use x509_parser::{prelude::FromDer as _, public_key::RSAPublicKey, x509::SubjectPublicKeyInfo};
 
 use super::algorithm::Curve;
 use crate::{Error, der, digest, encoding};
@@ -41,14 +42,16 @@ impl PublicKey {
     /// # Errors
     /// `KeyUnusable` for broken DER and for kinds other than RSA, P-256/384/521 and Ed25519.
     pub fn from_spki(spki: &[u8]) -> Result<Self, Error> {
-        let mut info = der::Reader::new(spki).sequence()?;
-        let mut kind = info.sequence()?;
-        let bits = info.bits()?;
-        match kind.content(der::OID)? {
+        let (_, info) = SubjectPublicKeyInfo::from_der(spki).map_err(|_| der::BROKEN)?;
+        if info.subject_public_key.unused_bits != 0 {
+            return Err(der::BROKEN);
+        }
+        let bits = &*info.subject_public_key.data;
+        match info.algorithm.algorithm.as_bytes() {
             RSA_OID => Self::from_pkcs1(bits),
             EC_OID => {
-                let oid = kind.content(der::OID)?;
-                let curve = Curve::ALL.into_iter().find(|curve| curve.oid() == oid);
+                let oid = info.algorithm.parameters().and_then(|any| any.as_oid().ok()).ok_or(der::BROKEN)?;
+                let curve = Curve::ALL.into_iter().find(|curve| curve.oid() == oid.as_bytes());
                 Self::from_point(curve.ok_or(Error::KeyUnusable("unknown curve"))?, bits)
             }
             ED25519_OID => Self::from_ed25519(bits),
@@ -61,7 +64,7 @@ impl PublicKey {
     /// # Errors
     /// As [`PublicKey::from_spki`].
     pub fn from_certificate(certificate: &[u8]) -> Result<Self, Error> {
-        Self::from_spki(der::public_key_of_certificate(certificate)?)
+        Self::from_spki(der::certificate(certificate)?.public_key().raw)
     }
 
     /// Reads the key members of a JWK (RFC 7518 §6, RFC 8037 §2).
@@ -90,8 +93,8 @@ impl PublicKey {
 
     /// Reads a PKCS#1 `RSAPublicKey`.
     pub(crate) fn from_pkcs1(pkcs1: &[u8]) -> Result<Self, Error> {
-        let mut numbers = der::Reader::new(pkcs1).sequence()?;
-        Ok(Self::Rsa { n: numbers.unsigned()?.to_vec(), e: numbers.unsigned()?.to_vec() })
+        let (_, key) = RSAPublicKey::from_der(pkcs1).map_err(|_| der::BROKEN)?;
+        Ok(Self::Rsa { n: bare(key.modulus), e: bare(key.exponent) })
     }
 
     /// Reads an uncompressed SEC 1 point.
