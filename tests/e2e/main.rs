@@ -91,6 +91,7 @@ mod starting;
 mod startup_options;
 mod step_up;
 mod sweeps;
+mod traces;
 mod transfer;
 mod user_profile;
 mod verifier;

@@ -84,7 +84,8 @@ pub(crate) async fn tell(
         let mut told = JoinSet::new();
         for (place, (url, source, said)) in some.iter().cloned().enumerate() {
             let core = cx.core.clone();
-            told.spawn(async move { (place, core.outbound.post_text(&url, source, said).await.is_ok()) });
+            let post = async move { (place, core.outbound.post_text(&url, source, said).await.is_ok()) };
+            told.spawn(keyraft_core::spans::in_current_trace(post));
         }
         while let Some(done) = told.join_next().await {
             if let Ok((place, heard)) = done {

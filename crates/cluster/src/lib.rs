@@ -29,6 +29,7 @@ mod presented;
 mod reading;
 mod shared;
 mod small_map;
+mod spans;
 mod talkative;
 mod time;
 mod versions;

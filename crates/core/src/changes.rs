@@ -52,7 +52,7 @@ pub(crate) fn after_commit(
         for change in &committed {
             empty(&caches, change);
         }
-        let telling = tokio::spawn(told(store, log.clone(), Arc::clone(&writers), committed));
+        let telling = crate::spans::spawn(told(store, log.clone(), Arc::clone(&writers), committed));
         Box::pin(async move {
             // Who gives up waiting has committed all the same; the row stands until somebody told it.
             let _ = tokio::time::timeout(TELLING, telling).await;

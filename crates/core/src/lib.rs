@@ -88,6 +88,7 @@ mod session_lists;
 pub mod sessions;
 pub mod settings;
 mod sign_ins;
+pub mod spans;
 pub mod support;
 pub mod user_profile;
 pub mod users;

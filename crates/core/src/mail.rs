@@ -18,6 +18,7 @@ use lettre::{
     message::{Mailbox, MultiPart},
 };
 pub use smtp::Smtp;
+use tracing::Instrument as _;
 
 use self::{connect::Connector, permits::Permits};
 use crate::{
@@ -124,14 +125,21 @@ impl Mailer {
             let (envelope, formatted) = compose(smtp, message)?;
             let _permit = self.permits.take(realm).ok_or(MailError::Busy)?;
             let hello = smtp.hello_name(public_url);
-            let sent =
-                tokio::time::timeout(DEADLINE, smtp.deliver(&self.connector, &hello, &envelope, &formatted))
-                    .await;
+            let span = tracing::info_span!(
+                "smtp send",
+                otel.kind = "client",
+                otel.status_code = tracing::field::Empty,
+                server.address = smtp.host(),
+                server.port = i64::from(smtp.port()),
+            );
+            let delivery = smtp.deliver(&self.connector, &hello, &envelope, &formatted);
+            let sent = tokio::time::timeout(DEADLINE, delivery).instrument(span.clone()).await;
             let error = match sent {
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(error)) => Some(error),
                 Err(_) => None,
             };
+            span.record("otel.status_code", "error");
             let reason =
                 error.as_deref().map_or_else(|| "no answer in time".to_owned(), |error| chain(error));
             tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "a message was not sent");

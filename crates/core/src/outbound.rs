@@ -20,6 +20,7 @@ use reqwest::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 use tokio_rustls::rustls::pki_types::CertificateDer;
+use tracing::{Instrument as _, field::Empty};
 use url::{Host, Url};
 
 pub use self::{
@@ -285,8 +286,34 @@ impl Resolve for Resolver {
     }
 }
 
+/// Sends a request in a client span. The span has no path or query, which may contain a secret.
 async fn send(request: RequestBuilder) -> Result<Vec<u8>, OutboundError> {
+    let (client, request) = request.build_split();
+    let request = request?;
+    let span = tracing::info_span!(
+        "http",
+        otel.kind = "client",
+        otel.name = request.method().as_str(),
+        otel.status_code = Empty,
+        http.request.method = request.method().as_str(),
+        http.response.status_code = Empty,
+        server.address = request.url().host_str(),
+        server.port = request.url().port_or_known_default().map(i64::from),
+    );
+    let mut request = RequestBuilder::from_parts(client, request);
+    if let Some(parent) = span.in_scope(crate::spans::traceparent) {
+        request = request.header("traceparent", parent);
+    }
+    let result = fetch(request, &span).instrument(span.clone()).await;
+    if result.is_err() {
+        span.record("otel.status_code", "error");
+    }
+    result
+}
+
+async fn fetch(request: RequestBuilder, span: &tracing::Span) -> Result<Vec<u8>, OutboundError> {
     let mut response = request.send().await?;
+    span.record("http.response.status_code", i64::from(response.status().as_u16()));
     if !response.status().is_success() {
         return Err(OutboundError::Status(response.status().as_u16()));
     }

@@ -1,15 +1,25 @@
-//! What this node says about itself: log lines and metrics.
+//! What this node says about itself: log lines, metrics and traces.
 
 mod http_metrics;
+mod http_spans;
+mod otlp;
 mod process;
 mod text;
+mod traces;
 
 use keyraft_cluster::TALKATIVE;
 use keyraft_core::loops::Loops;
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
-use tracing_subscriber::{filter::Targets, fmt, layer::SubscriberExt as _, util::SubscriberInitExt as _};
+use tracing::level_filters::LevelFilter;
+use tracing_subscriber::{
+    Layer as _,
+    filter::{Targets, filter_fn},
+    fmt,
+    layer::SubscriberExt as _,
+    util::SubscriberInitExt as _,
+};
 
-pub(crate) use self::http_metrics::Measured;
+pub(crate) use self::{http_metrics::Measured, http_spans::with_server_spans, traces::Traces};
 use crate::config::{Log, LogFormat, LogLevels};
 
 /// Upper bounds of the buckets of request times, in seconds.
@@ -17,22 +27,38 @@ const SECONDS: [f64; 12] = [0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0
 
 /// Starts logging to standard error; a panic becomes a log line as well.
 ///
-/// Called once, before the first line is due; a second call changes nothing.
-pub(crate) fn start_logging(log: &Log) {
-    let registry = tracing_subscriber::registry().with(filter(&log.level));
-    let started = match log.format {
+/// Spans for export go to `traces` and never appear in log lines. Without `traces` they are disabled at their call
+/// sites. Called once, before the first line is due; a second call changes nothing.
+pub(crate) fn start_logging(log: &Log, traces: Option<&Traces>) {
+    let lines = match log.format {
         LogFormat::Text => {
             let colours = std::io::IsTerminal::is_terminal(&std::io::stderr());
-            let layer = fmt::layer()
+            fmt::layer()
                 .with_ansi(false)
                 .event_format(text::Text { colours })
-                .with_writer(std::io::stderr);
-            registry.with(layer).try_init()
+                .with_writer(std::io::stderr)
+                .boxed()
         }
-        LogFormat::Json => {
-            let layer = fmt::layer().json().flatten_event(true).with_writer(std::io::stderr);
-            registry.with(layer).try_init()
+        LogFormat::Json => fmt::layer().json().flatten_event(true).with_writer(std::io::stderr).boxed(),
+    };
+    let (targets, is_exporting) = (filter(&log.level), traces.is_some());
+    let levels = targets.iter().map(|(_, level)| level).chain(is_exporting.then_some(LevelFilter::INFO));
+    let most = levels.fold(log.level.root, Ord::max);
+    let enabled = filter_fn(move |site| {
+        if traces::is_exported(site) {
+            is_exporting
+        } else {
+            targets.would_enable(site.target(), site.level())
         }
+    });
+    let enabled = enabled.with_max_level_hint(most);
+    let registry = tracing_subscriber::registry();
+    let started = match traces {
+        Some(traces) => {
+            let lines = lines.with_filter(filter_fn(|site| !traces::is_exported(site)));
+            registry.with(lines).with(traces.layer()).with(enabled).try_init()
+        }
+        None => registry.with(lines).with(enabled).try_init(),
     };
     if started.is_ok() {
         std::panic::set_hook(Box::new(|panic| {

@@ -75,7 +75,7 @@ pub(crate) fn send_reset_later(journey: &Journey, user: &UserRecord, to: String,
     let (url, t) = (journey.url("action-token", Some(execution), false), view::texts_for(journey, user));
     let (user, ip) = (user.user.id.clone(), journey.browser.origin.client_ip);
     let base = journey.browser.origin.realm_base(&realm.realm).to_owned();
-    tokio::spawn(async move {
+    keyraft_core::spans::spawn(async move {
         let key = match core.may_send_reset_mail(&realm, &user, ip).await {
             Ok(true) => token.sign(&core, &realm).await,
             Ok(false) => return,

@@ -22,6 +22,7 @@ use crate::{
     lender::Lender,
     migrate::PING,
     source::{self, Arg, Row},
+    spans::traced,
     tx::{MAX_RUNS, pause},
 };
 
@@ -252,10 +253,11 @@ impl Db {
 
     /// Runs one writing statement outside any transaction.
     pub(crate) fn exec_alone(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<u64, Error>> {
-        Box::pin(async move {
+        let run = Box::pin(async move {
             source::check(&args)?;
             repeated(sql, || self.exec_once(sql, args.clone())).await
-        })
+        });
+        traced(sql.name, self.flavor(), run)
     }
 
     async fn exec_once(&self, sql: Sql, args: Vec<Arg>) -> Result<u64, sqlx::Error> {
@@ -267,10 +269,11 @@ impl Db {
 
     /// Runs one writing statement outside any transaction and returns its rows.
     pub(crate) fn rows_alone(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
-        Box::pin(async move {
+        let run = Box::pin(async move {
             source::check(&args)?;
             repeated(sql, || self.rows_once(sql, args.clone())).await
-        })
+        });
+        traced(sql.name, self.flavor(), run)
     }
 
     async fn rows_once(&self, sql: Sql, args: Vec<Arg>) -> Result<Vec<Row>, sqlx::Error> {
@@ -303,7 +306,7 @@ impl Source for Db {
     /// Reads are repeated once on another connection when theirs is gone, and as often as a transaction where the
     /// database gives them up.
     fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
-        Box::pin(async move {
+        let run = Box::pin(async move {
             source::check(&args)?;
             self.admit(sql.name)?;
             let mut runs = 0;
@@ -324,7 +327,8 @@ impl Source for Db {
                     _ => return result.map_err(|error| Error::from_driver(sql.name, error)),
                 }
             }
-        })
+        });
+        traced(sql.name, self.flavor(), run)
     }
 
     fn sealer(&self) -> &dyn Sealer {

@@ -23,6 +23,7 @@ mod lender;
 mod liveness;
 mod notes;
 mod source;
+mod spans;
 mod sql;
 mod tx;
 

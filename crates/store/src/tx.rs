@@ -20,6 +20,7 @@ use crate::{
     lender::Loan,
     notes::{Kind, Notes},
     source::{self, Arg, Row},
+    spans::traced,
     sql::statements,
 };
 
@@ -124,7 +125,7 @@ impl Db {
         isolation: Isolation,
         body: &'a Body<'_>,
     ) -> BoxFuture<'a, Outcome> {
-        Box::pin(self.write_within(time, isolation, body))
+        traced("write transaction", self.flavor(), Box::pin(self.write_within(time, isolation, body)))
     }
 
     async fn write_within(&self, time: Duration, isolation: Isolation, body: &Body<'_>) -> Outcome {
@@ -180,7 +181,7 @@ impl Db {
     }
 
     fn read_boxed<'a>(&'a self, body: &'a Body<'_>) -> BoxFuture<'a, Outcome> {
-        Box::pin(self.read_snapshot(body))
+        traced("read transaction", self.flavor(), Box::pin(self.read_snapshot(body)))
     }
 
     async fn read_snapshot(&self, body: &Body<'_>) -> Outcome {
@@ -307,7 +308,7 @@ impl Tx {
 
     /// Runs a statement and returns how many rows it changed.
     pub(crate) fn exec(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<u64, Error>> {
-        Box::pin(async move {
+        let run = Box::pin(async move {
             source::check(&args)?;
             let mut conn = self.0.conn.lock().await;
             let result = match conn.as_mut().ok_or_else(|| unavailable(sql.name))? {
@@ -315,7 +316,8 @@ impl Tx {
                 Conn::Lite(tx) => source::lite_exec(&mut **tx, sql, args).await,
             };
             result.map_err(|error| self.failed(sql.name, error))
-        })
+        });
+        traced(sql.name, self.flavor(), run)
     }
 
     /// Notes that an entity changed. `ver` is its new version where the statement told it; otherwise its row is
@@ -398,7 +400,7 @@ impl Tx {
 
 impl Source for Tx {
     fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
-        Box::pin(async move {
+        let run = Box::pin(async move {
             source::check(&args)?;
             let mut conn = self.0.conn.lock().await;
             let result = match conn.as_mut().ok_or_else(|| unavailable(sql.name))? {
@@ -406,7 +408,8 @@ impl Source for Tx {
                 Conn::Lite(tx) => source::lite_rows(&mut **tx, sql, args).await,
             };
             result.map_err(|error| self.failed(sql.name, error))
-        })
+        });
+        traced(sql.name, self.flavor(), run)
     }
 
     fn sealer(&self) -> &dyn Sealer {

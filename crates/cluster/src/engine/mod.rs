@@ -225,7 +225,10 @@ impl Engine {
     /// Writes a command.
     pub(crate) fn write(&self, command: Command) -> BoxFuture<'_, Result<Outcome, Error>> {
         // Boxed: otherwise every caller's future would be as large as openraft's, and its crate would compile that code.
-        Box::pin(self.proposer.propose(Body::Command(Box::new(command))))
+        crate::spans::traced(
+            "raft propose",
+            Box::pin(self.proposer.propose(Body::Command(Box::new(command)))),
+        )
     }
 
     /// Waits until the state is known to hold every answered write.

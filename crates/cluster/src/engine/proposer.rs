@@ -235,7 +235,7 @@ impl Proposer {
             return Ok(());
         }
         let Some(peers) = &self.peers else { return Err(Error::NoQuorum) };
-        self.read_among(peers).await
+        crate::spans::traced("raft read", self.read_among(peers)).await
     }
 
     fn read_among<'a>(&'a self, peers: &'a Peers) -> BoxFuture<'a, Result<(), Error>> {

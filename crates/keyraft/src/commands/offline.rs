@@ -18,7 +18,7 @@ use crate::{
 /// folder counts, so that these commands work beside it without any setting.
 pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
     let mut loaded = Config::load(Mode::Dev, &settings.sources())?;
-    telemetry::start_logging(&loaded.config.log);
+    telemetry::start_logging(&loaded.config.log, None);
     loaded.config.use_blacklists_folder();
     for warning in &loaded.warnings {
         complain(&format!("warning: {}", warning.escape_debug()));

@@ -30,7 +30,7 @@ use crate::{
     management,
     readiness::Readiness,
     shutdown::{Signals, Stop, on_signal},
-    telemetry::{self, Measured, Metrics},
+    telemetry::{self, Measured, Metrics, Traces},
 };
 
 /// How often samples are folded into buckets.
@@ -42,7 +42,12 @@ const MANAGEMENT_CONNECTIONS: u32 = 64;
 pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
     let loaded = Config::load(mode, &options.settings.sources())?;
     let mut config = loaded.config;
-    telemetry::start_logging(&config.log);
+    // Dropped after the runtimes, so the flush includes the spans of their last tasks.
+    let traces = Traces::start(&config);
+    telemetry::start_logging(&config.log, traces.as_ref().ok().and_then(Option::as_ref));
+    if let Err(error) = &traces {
+        tracing::warn!("tracing is off: {error:#}");
+    }
     config.use_blacklists_folder();
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");
@@ -133,7 +138,9 @@ async fn serve(
         }
     });
     tokio::spawn(on_signal(signals, readiness, config.http.shutdown_delay, stop.clone()));
-    let router = monitoring.add_to(house.router(), config).layer(layer_fn(Measured::new));
+    let router = house.router();
+    let router = if config.tracing.enabled { telemetry::with_server_spans(router) } else { router };
+    let router = monitoring.add_to(router, config).layer(layer_fn(Measured::new));
     let patience = config.http.shutdown_timeout;
     let serving: Vec<_> = listeners
         .main

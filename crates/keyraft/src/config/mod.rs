@@ -24,6 +24,7 @@ pub(crate) mod reference;
 pub(crate) mod section;
 pub(crate) mod setting;
 pub(crate) mod sources;
+pub(crate) mod traces;
 mod truststore;
 mod unknown;
 
@@ -46,6 +47,7 @@ pub(crate) use self::{
     problem::{Problem, Problems},
     proxy::Proxy,
     sources::Sources,
+    traces::{Telemetry, Tracing},
     truststore::Truststore,
 };
 pub(crate) use self::{keycloak::is_option as is_keycloak_option, production::weakness};
@@ -90,6 +92,10 @@ pub(crate) struct Config {
     pub cluster: Cluster,
     /// What is written about this node.
     pub log: Log,
+    /// The export of traces.
+    pub tracing: Tracing,
+    /// The collector and the resource that traces describe.
+    pub telemetry: Telemetry,
     /// The first administrator.
     pub bootstrap_admin: BootstrapAdmin,
     /// The certificates that the truststore's files contain.
@@ -114,7 +120,7 @@ pub(crate) struct Loaded {
 }
 
 /// The table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 13] {
+pub(crate) fn sections() -> [&'static Section; 15] {
     [
         General::SECTION,
         Hostname::SECTION,
@@ -128,6 +134,8 @@ pub(crate) fn sections() -> [&'static Section; 13] {
         Database::SECTION,
         Cluster::SECTION,
         Log::SECTION,
+        Tracing::SECTION,
+        Telemetry::SECTION,
         BootstrapAdmin::SECTION,
     ]
 }
@@ -144,6 +152,7 @@ impl Config {
     pub(crate) fn read(mode: Mode, sources: &Sources) -> Loaded {
         let (mut problems, mut warnings) = (Vec::new(), Vec::new());
         let mut values = sources::gather(sources, &mut problems);
+        let (tracing, telemetry) = traces::read(&mut values, mode, &mut warnings);
         let (v, p) = (&values, &mut problems);
         let mut config = Self {
             mode,
@@ -159,6 +168,8 @@ impl Config {
             database: Database::read(v, mode, p),
             cluster: Cluster::read(v, mode, p),
             log: Log::read(v, mode, p),
+            tracing,
+            telemetry,
             bootstrap_admin: BootstrapAdmin::read(v, mode, p),
             roots: Vec::new(),
             disabled_features: keycloak::features::disabled(&values.ignored),

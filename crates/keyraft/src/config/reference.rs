@@ -68,7 +68,7 @@ fn row(field: &Field) -> String {
 pub(crate) fn show(loaded: &Loaded) -> String {
     let config = &loaded.config;
     let values = &loaded.values;
-    let sections: [Vec<Shown>; 13] = [
+    let sections: [Vec<Shown>; 15] = [
         config.general.show(values),
         config.hostname.show(values),
         config.http.show(values),
@@ -81,6 +81,8 @@ pub(crate) fn show(loaded: &Loaded) -> String {
         config.database.show(values),
         config.cluster.show(values),
         config.log.show(values),
+        config.tracing.show(values),
+        config.telemetry.show(values),
         config.bootstrap_admin.show(values),
     ];
     let mut out = String::new();

@@ -112,7 +112,7 @@ impl Drop for Active {
 }
 
 /// A method that a stranger invented makes no series of its own.
-fn method_name(method: &Method) -> &'static str {
+pub(super) fn method_name(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",
         Method::POST => "POST",

@@ -65,6 +65,11 @@ impl Ignored {
         }
     }
 
+    /// The name and value of an option of a family such as `tracing-header-<name>`, whose variables start with `prefix`.
+    pub(crate) fn in_family(&self, prefix: &str) -> Option<(String, &str)> {
+        Some((self.variable.strip_prefix(prefix)?.replace('_', "-"), &self.text))
+    }
+
     /// An option that no setting reads.
     pub(super) fn option(label: &str, variable: &str, text: String) -> Self {
         Self {
