@@ -23,15 +23,6 @@ use crate::{
     routes::Parameters,
 };
 
-/// TODO-AUDIT: every call of these goes, and then they do.
-pub(crate) mod audit {
-    pub(crate) fn detail(_name: &str, _value: &str) {}
-    pub(crate) fn about(_resource: Option<&str>) {}
-}
-
-/// TODO-AUDIT: every call of this goes, and then it does.
-pub(crate) fn told(_class: &str, _body: impl FnOnce() -> Value) {}
-
 /// One request, let in.
 pub(crate) struct Context {
     /// Operations on identities.

@@ -20,7 +20,7 @@ use keyraft_core::{
     clients::{self, ClientInput},
     input::Input,
 };
-use keyraft_model::{EventType, Rest};
+use keyraft_model::Rest;
 use keyraft_oidc::{Oidc, asked::Asked, bearer, client_auth};
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Ending sessions, and what went with it in clients of old.
 
 use keyraft_cluster::session::Kind;
-use keyraft_core::{Error as CoreError, realms::RealmInput};
+use keyraft_core::Error as CoreError;
 use keyraft_model::Client;
 
 use crate::{

@@ -326,7 +326,7 @@ impl Core {
             Step::Delete => (EventType::ClientDelete, EventType::ClientDeleteError),
         };
         self.events.emit(&keyraft_model::Event {
-            kind: if violation.is_some() { error } else { success }.to_owned(),
+            kind: if violation.is_some() { error } else { success }.to_string(),
             realm_id: realm.realm.id.clone(),
             client_id: client.map(|client| client.client_id.clone()),
             ip_address: Some(actor.request().ip.clone()),

@@ -8,7 +8,6 @@ pub mod abuse_limits;
 pub mod action_tokens;
 pub mod actor;
 pub mod attempts;
-#[allow(dead_code, clippy::allow_attributes, reason = "TMP")] // TMP
 mod audit;
 pub mod authz;
 mod away;

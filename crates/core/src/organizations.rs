@@ -7,7 +7,7 @@ mod representation;
 
 use keyraft_model::{
     ClientScope, Group, GroupId, IdentityProvider, Membership, Operation, Organization, OrganizationId,
-    ResourceType, Rest, User, UserId,
+    ResourceType, User, UserId,
 };
 use keyraft_store::{
     Tx, Versioned,
@@ -21,7 +21,7 @@ use crate::{
     audit::{Audit, IdPosition},
     brokers,
     input::Input,
-    overlay::{invalid, text},
+    overlay::invalid,
     roles::taken,
 };
 
@@ -250,11 +250,11 @@ impl Core {
         let provider = brokers::find_by_alias_or_id(&view.realm, alias_or_id);
         let provider =
             provider.ok_or_else(|| invalid("alias", "Identity provider not found with the given alias"))?;
-        let alias = brokers::alias(provider);
-        match of_broker(provider) {
+        let alias = &provider.alias;
+        match &provider.organization_id {
             None => self.set_broker_organization(view, alias, Some(id)).await,
-            Some(linked) if linked == id.as_str() => {
-                Err(Error::Conflict { what: "organization identity provider", name: alias.to_owned() })
+            Some(linked) if linked == id => {
+                Err(Error::Conflict { what: "organization identity provider", name: alias.clone() })
             }
             Some(_) => {
                 Err(invalid("alias", "Identity provider already associated with a different organization"))
@@ -275,9 +275,9 @@ impl Core {
     ) -> Result<(), Error> {
         actor.require(view, Permission::ManageOrganizationIdentityProviders, Resource::Organization(id))?;
         let provider = brokers::find_by_alias_or_id(&view.realm, alias_or_id);
-        let provider = provider.filter(|provider| of_broker(provider) == Some(id.as_str()));
+        let provider = provider.filter(|provider| provider.belongs_to(id));
         let provider = provider.ok_or(Error::NotFound("identity provider"))?;
-        self.set_broker_organization(view, brokers::alias(provider), None).await
+        self.set_broker_organization(view, &provider.alias, None).await
     }
 
     /// Sets or removes an identity provider's organization. It causes no admin event.

@@ -1,6 +1,6 @@
 //! Laying a representation over what is stored: members that came replace, members that did not are kept.
 
-use keyraft_model::{MultiAttributes, Rest};
+use keyraft_model::Rest;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
@@ -50,18 +50,6 @@ pub(crate) fn texts(given: &Rest, name: &str) -> Option<Vec<String>> {
 /// Objects in the list of that name.
 pub(crate) fn objects<'a>(given: &'a Rest, name: &str) -> impl Iterator<Item = &'a Rest> + use<'a> {
     given.get(name).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_object)
-}
-
-/// The map of lists of that name; `None` when it is not there. A name without values is none.
-pub(crate) fn multi_attributes(given: &Rest, name: &str) -> Option<MultiAttributes> {
-    let map = given.get(name)?.as_object()?;
-    let values = |value: &Value| match value {
-        Value::String(text) => vec![text.clone()],
-        Value::Array(list) => list.iter().filter_map(|text| text.as_str().map(str::to_owned)).collect(),
-        _ => vec![],
-    };
-    let lists = map.iter().map(|(name, value)| (name.clone(), values(value)));
-    Some(lists.filter(|(_, values)| !values.is_empty()).collect())
 }
 
 /// An error about a member, with Keycloak's sentence.

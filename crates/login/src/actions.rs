@@ -233,5 +233,5 @@ pub(crate) async fn end_others(journey: &Journey, user: &UserRecord) -> Result<(
             }
         }
     }
-    journey.protocol().end(&journey.browser, &others).await
+    journey.end_sessions(&others).await
 }

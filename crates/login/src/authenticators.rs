@@ -21,7 +21,6 @@ mod username_password_form;
 
 use axum::response::Response;
 use keyraft_core::{Error, flows::providers::Authenticator};
-use keyraft_model::credential_type;
 use keyraft_web::Fields;
 
 use crate::{

@@ -18,7 +18,7 @@ use keyraft_core::{
     required_actions::Action,
 };
 use keyraft_crypto::{digest, encoding};
-use keyraft_model::{CredentialSummary, EventType, UnixMs, UserId, credential_type};
+use keyraft_model::{CredentialSummary, UnixMs, UserId, credential_type};
 
 use crate::{
     auth_session::{Door, FollowedLink, Place, Tab, TabPlace},
@@ -173,6 +173,13 @@ impl Journey {
     /// The protocol of the login's client.
     pub(crate) fn protocol(&self) -> &Arc<dyn Protocol> {
         self.login.protocol_of(&self.browser)
+    }
+
+    /// Ends sessions of this realm, and queues logout notifications for their clients.
+    pub(crate) async fn end_sessions(&self, sessions: &[(String, Kind)]) -> Result<(), Error> {
+        let realm = &self.browser.realm;
+        let issuer = self.browser.origin.issuer(&realm.realm);
+        Box::pin(keyraft_core::logout::end_several(self.core(), (realm, &issuer), sessions)).await.map(drop)
     }
 
     pub(crate) fn place(&self) -> Place<'_> {

@@ -10,7 +10,7 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::{Hash, NewClientSession, NewCode, Notice},
-    session::{Kind, Notes, UserSession},
+    session::{Notes, UserSession},
 };
 use keyraft_core::{ClientView, Error, RealmView, UserRecord};
 use keyraft_model::{Client, InvitationId, ScopeId, UnixMs};
@@ -164,13 +164,6 @@ pub trait Protocol: Send + Sync {
         finished: &'a Finished,
         granted: Granted<'a>,
     ) -> BoxFuture<'a, (Response, Told)>;
-
-    /// Ends sessions of the browser's realm, and has those of their applications told that want to be.
-    fn end<'a>(
-        &'a self,
-        browser: &'a Browser,
-        which: &'a [(String, Kind)],
-    ) -> BoxFuture<'a, Result<(), Error>>;
 
     /// Notifies a client that a session has ended. Succeeds without a request if the client wants no notification.
     fn notify_logout<'a>(

@@ -9,7 +9,11 @@ use keyraft_core::{UserRecord, consent_screen::Asked, user_profile::Fault};
 use keyraft_model::{MultiAttributes, client_attribute, user_attribute};
 use keyraft_web::{Frame, Messages, Page, layout, messages::RealmLocales};
 
-use crate::{journey::Journey, pages::{ConsentPage, ConsentScope}, protocol::Browser};
+use crate::{
+    journey::Journey,
+    pages::{ConsentPage, ConsentScope},
+    protocol::Browser,
+};
 
 pub(crate) use self::{
     errors::{

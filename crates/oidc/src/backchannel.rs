@@ -3,12 +3,17 @@
 use keyraft_cluster::command::Notice;
 use keyraft_core::{ClientView, Core, Error, RealmView, outbound::UrlSource};
 use keyraft_crypto::random;
-use keyraft_model::{ClientUuid, DurationMs, UnixMs, client_attribute};
-use keyraft_wire::{oauth::redirect_uri, oidc::claims::{Claim, Claims, Object}};
+use keyraft_model::{DurationMs, UnixMs, client_attribute};
+use keyraft_wire::{
+    oauth::redirect_uri,
+    oidc::claims::{Claim, Claims, Object},
+};
 
-use crate::{mappers::subject, tokens::{Use, sign}};
+use crate::{
+    mappers::subject,
+    tokens::{Use, sign},
+};
 
-pub(crate) use keyraft_core::logout::{end, end_several};
 /// How long a logout token lives.
 const LIFESPAN: DurationMs = DurationMs::from_secs(120);
 const EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";

@@ -19,7 +19,7 @@ use keyraft_login::second_factor;
 use keyraft_model::{Credential, action_id, credential_type};
 
 use crate::{
-    acr, backchannel,
+    acr,
     grants::{GrantError, Redemption},
     tokens::GrantedScopes,
 };
@@ -54,7 +54,8 @@ impl Proven {
         let (login, core, asked) = (self.limited(request), &request.oidc.core, request.asked);
         let displaced = login.displaced(core, sid).await?;
         if !displaced.is_empty() {
-            Box::pin(backchannel::end_several(core, (&asked.realm, &asked.issuer), &displaced)).await?;
+            Box::pin(keyraft_core::logout::end_several(core, (&asked.realm, &asked.issuer), &displaced))
+                .await?;
         }
         for (sid, _) in &displaced {
             core.events.emit(&login.logout_event(sid, &request.client.client.client_id, asked.ip()));

@@ -5,7 +5,6 @@ use keyraft_core::{
     actor::{Actor, Principal},
 };
 use keyraft_login::identity;
-use keyraft_model::EventType;
 use keyraft_web::{CookieJar, RequestOrigin};
 
 use crate::Oidc;

@@ -9,7 +9,7 @@ mod acr;
 pub mod asked;
 mod audience;
 pub mod authorize;
-pub mod backchannel;
+mod backchannel;
 pub mod bearer;
 pub mod client_auth;
 mod client_home;

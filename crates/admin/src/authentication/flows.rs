@@ -1,6 +1,6 @@
 //! `authentication/flows`.
 
-use keyraft_core::flows::{CopyInput, FlowInput, validate_alias};
+use keyraft_core::flows::{CopyInput, FlowInput};
 use keyraft_model::{Flow, FlowId};
 use serde_json::json;
 
@@ -13,11 +13,6 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// 404.
 pub(super) fn by_alias(cx: &Context) -> Result<&Flow, Error> {
     cx.realm.flow_by_alias(cx.parameter("flowAlias")).ok_or_else(|| Error::not_found("Flow not found"))
-}
-
-/// Refuses an alias that an address could not carry.
-pub(crate) fn may_be_alias(alias: &str) -> Result<(), Error> {
-    Ok(validate_alias(alias)?)
 }
 
 /// `GET flows`: those that can be bound.

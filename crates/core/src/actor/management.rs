@@ -69,7 +69,6 @@ impl Core {
     }
 
     /// Refuses a change to a client that holds admin roles, or to its roles.
-    #[allow(dead_code, clippy::allow_attributes, reason = "TMP")] // TMP
     pub(crate) async fn require_changeable(
         &self,
         realm: &RealmView,

@@ -86,7 +86,7 @@ impl Journey {
         let login = self.limited(user);
         let displaced = login.displaced(self.core(), sid).await?;
         if !displaced.is_empty() {
-            self.protocol().end(&self.browser, &displaced).await?;
+            self.end_sessions(&displaced).await?;
         }
         for (sid, _) in &displaced {
             let ip = self.browser.origin.client_ip.to_string();

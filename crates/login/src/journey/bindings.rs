@@ -1,7 +1,6 @@
 //! Switches a login between the realm's flow bindings, and checks which of them are available.
 
 use keyraft_core::flows::providers::Authenticator;
-use keyraft_model::EventType;
 
 use super::Journey;
 use crate::{

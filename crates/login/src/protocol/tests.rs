@@ -44,10 +44,6 @@ impl Protocol for Named {
         Box::pin(async { Default::default() })
     }
 
-    fn end<'a>(&'a self, _: &'a Browser, _: &'a [(String, Kind)]) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async { Ok(()) })
-    }
-
     fn notify_logout<'a>(
         &'a self,
         _: &'a RealmView,

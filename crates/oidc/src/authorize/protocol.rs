@@ -8,7 +8,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode};
 use keyraft_cluster::command::{NewClientSession, NewCode, Notice};
-use keyraft_cluster::session::{Kind, Notes};
+use keyraft_cluster::session::Notes;
 use keyraft_core::client_policies::{Context, Effects, Event};
 use keyraft_core::{ClientView, Core, Error, RealmView, limits};
 use keyraft_login::protocol::{Browser, Finished, Grant, Granted, LoginRequest, Protocol, Refused, Told};
@@ -151,18 +151,6 @@ impl Protocol for OpenIdConnect {
                 }
             }
             (self.respond_sealed(browser, request, answer).await, told)
-        }
-        .boxed()
-    }
-
-    fn end<'a>(
-        &'a self,
-        browser: &'a Browser,
-        which: &'a [(String, Kind)],
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        async move {
-            let issuer = browser.origin.issuer(&browser.realm.realm);
-            backchannel::end_several(&self.core, (&browser.realm, &issuer), which).await.map(drop)
         }
         .boxed()
     }

@@ -19,7 +19,6 @@ use keyraft_wire::oauth::{Params, ResponseFields, ResponseMode, redirect_uri};
 
 use super::{Leaving, LogoutError, Wish};
 use crate::{
-    backchannel,
     client_policies::{self, PolicyCheck},
     pages,
     told::{details, event},
@@ -31,7 +30,7 @@ impl Leaving<'_> {
         let ended = match &sid {
             Some(sid) if self.is_ours(sid).await? => {
                 let (realm, issuer) = (&self.asked.realm, self.asked.issuer.as_str());
-                backchannel::end(&self.oidc.core, (realm, issuer), (sid, Kind::Online)).await?
+                keyraft_core::logout::end(&self.oidc.core, (realm, issuer), (sid, Kind::Online)).await?
             }
             _ => Vec::new(),
         };

@@ -16,7 +16,6 @@ use keyraft_wire::oauth::{ErrorCode, Params};
 use super::uncached;
 use crate::Oidc;
 use crate::asked::Asked;
-use crate::backchannel;
 use crate::client_auth::{self, ClientAuthError};
 use crate::client_policies::{self, PolicyCheck};
 use crate::cors::{Cors, ForeignOrigin};
@@ -149,9 +148,9 @@ async fn end(
     let realm = (&*asked.realm, asked.issuer.as_str());
     if kind == SessionKind::Offline {
         let both = [SessionKind::Online, kind].map(|kind| (sid.to_owned(), kind));
-        let mut ended = backchannel::end_several(&oidc.core, realm, &both).await?;
+        let mut ended = keyraft_core::logout::end_several(&oidc.core, realm, &both).await?;
         ended.retain(|session| session.kind == kind);
         return Ok(ended);
     }
-    Ok(backchannel::end(&oidc.core, realm, (sid, kind)).await?)
+    Ok(keyraft_core::logout::end(&oidc.core, realm, (sid, kind)).await?)
 }
