@@ -1,4 +1,4 @@
-//! The pages on which people see to their own account.
+//! The account pages.
 
 use anyhow::Result;
 use keyraft_harness::{App, Browser, Keyraft, Window};
@@ -11,7 +11,7 @@ use crate::page::{accessible, eventually, fits};
 async fn a_person_signs_out_of_all_other_devices() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original's are an application of their own
+        return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("devices", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);

@@ -1,5 +1,4 @@
-//! What people meet before they have all that a realm wants of them, by keyboard alone: an account of their own, terms,
-//! an authenticator app, an address to confirm.
+//! Registration, terms, OTP setup and email verification, by keyboard alone.
 
 use anyhow::Result;
 use http::Method;
@@ -12,7 +11,7 @@ use crate::sign_in::ALERT;
 
 /// A phone of 2010, and a page at 400 % on a laptop.
 const SMALL: (u32, u32) = (320, 640);
-/// The key that sends a form, as a driver of browsers types it.
+/// The `WebDriver` code of the Enter key.
 const ENTER: &str = "\u{e007}";
 
 #[tokio::test]
@@ -58,7 +57,7 @@ async fn enrolment(window: Window) -> Result<()> {
             if browser.has("#kc-send").await? {
                 type_at(&browser, "#kc-send", ENTER).await?;
             }
-            // Whoever confirms it goes on in the tab that the link opens.
+            // The login continues in the tab that the link opens.
             browser.go(&mailbox.get(0).await?.link()?).await?;
         }
     }
@@ -89,7 +88,7 @@ async fn register(keyraft: &Keyraft, browser: &Browser, shop: &App) -> Result<()
         browser.fill(&format!("#{field}"), text).await?;
     }
     type_at(browser, "#lastName", ENTER).await?;
-    browser.find("#username[aria-invalid=true]").await?; // somebody has that name
+    browser.find("#username[aria-invalid=true]").await?; // the username is taken
     judge(keyraft, browser).await?;
     browser.fill("#username", "erin").await?;
     browser.fill("#password", "erin collects stamps").await?;

@@ -41,7 +41,7 @@ async fn pages_from_right_to_left_are_good() -> Result<()> {
 async fn a_login_in_two_steps_and_a_page_that_is_out_of_date_are_good() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
-        return Ok(()); // how the original looks is not ours to judge
+        return Ok(()); // Keycloak's appearance is not tested
     }
     let steps = [("auth-username-form", 1), ("auth-password-form", 2)].map(
         |(step, priority)| json!({ "authenticator": step, "requirement": "REQUIRED", "priority": priority }),
@@ -151,18 +151,18 @@ async fn elsewhere(keyraft: &Keyraft, realm: &Realm<'_>, browser: &Browser) -> R
 
 pub(crate) async fn judge(keyraft: &Keyraft, browser: &Browser) -> Result<()> {
     if !keyraft.is_own() {
-        return Ok(()); // how the original looks is not ours to judge
+        return Ok(()); // Keycloak's appearance is not tested
     }
     fits(browser).await?;
     accessible(browser).await
 }
 
-/// Whether the page follows the reader's wish for light or dark.
+/// Checks that the page follows the preferred colour scheme.
 async fn wears(keyraft: &Keyraft, browser: &Browser, dark: bool) -> Result<()> {
     if !keyraft.is_own() {
         return Ok(());
     }
-    // What the whole page is painted with: the root's colour, or else the body's.
+    // The page background: the root's colour, or else the body's.
     let script =
         "return [document.documentElement, document.body].map(e => getComputedStyle(e).backgroundColor)
         .map(c => c.match(/[0-9.]+/g).map(Number)).find(c => c[3] !== 0).slice(0, 3)";

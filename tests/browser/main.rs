@@ -1,8 +1,8 @@
-//! The browser suite: what people meet in Chromium.
+//! The browser suite: tests of the pages in Chromium.
 //!
-//! Applications listen on 127.0.0.1 and the server is called localhost, so every login here crosses sites: cookies
-//! and content security policies that hold only within one site fail. Pages are judged by what a person sees, and
-//! only where the words are Keyraft's own by those (`Keyraft::is_own`).
+//! Applications listen on 127.0.0.1 and the server is called localhost, so every login is cross-site: cookies and
+//! content security policies that work only within one site fail. Tests check visible content, and check exact wording
+//! only on Keyraft (`Keyraft::is_own`).
 
 #![expect(
     clippy::disallowed_methods,

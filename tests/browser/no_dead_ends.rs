@@ -1,4 +1,4 @@
-//! Back, reload, double submit, two tabs, no script: a login gets to its application all the same.
+//! A login reaches its application despite back, reload, double submit, two tabs or disabled JavaScript.
 
 use anyhow::Result;
 use keyraft_harness::{App, Browser, Keyraft, Window, code_now};
@@ -78,7 +78,7 @@ async fn back_to_the_form_and_forward_again() -> Result<()> {
     browser.fill("#password", &alice.password).await?;
     browser.press("#kc-login").await?;
     browser.find("#otp").await?;
-    // From the code back to the password, and on. The original's button stays off there.
+    // From the OTP form back to the password form, then on. Keycloak's button stays disabled there.
     if keyraft.is_own() {
         browser.driver().back().await?;
         if browser.has("#password").await? {
@@ -107,7 +107,7 @@ async fn a_form_may_be_sent_twice() -> Result<()> {
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
-    // The first answer never reaches the browser, as when somebody presses twice.
+    // The first response never reaches the browser, as with a double click.
     browser.go(&shop.sign_in()).await?;
     let action = browser.run("return document.forms[0].action").await?;
     let cookies = browser.driver().get_all_cookies().await?;
@@ -157,7 +157,7 @@ async fn a_page_may_be_loaded_again() -> Result<()> {
 async fn a_form_of_another_browser_starts_the_same_request_again() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original answers with an error page without a way on
+        return Ok(()); // Keycloak shows an error page without a link to continue
     }
     let realm = keyraft.realm("foreign", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);

@@ -1,4 +1,4 @@
-//! What is asked of every page.
+//! Checks that apply to every page.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use keyraft_harness::{Browser, folder, node_modules};
 use serde_json::Value;
 
-/// Asks axe, the accessibility checker, for everything it knows; fails on any finding.
+/// Runs all rules of the axe accessibility checker and fails on any finding.
 pub(crate) async fn accessible(browser: &Browser) -> Result<()> {
     let axe =
         node_modules("browser", &folder().join("browser/node"))?.join("node_modules/axe-core/axe.min.js");
@@ -31,7 +31,7 @@ pub(crate) async fn fits(browser: &Browser) -> Result<()> {
     Ok(())
 }
 
-/// Follows the ways on that a page offers until the browser is at `url`.
+/// Follows the page's continue links until the browser is at `url`.
 pub(crate) async fn get_on(browser: &Browser, url: &str) -> Result<()> {
     for _ in 0..3 {
         if let Ok(()) = soon(async || Ok(browser.url().await?.starts_with(url)), Duration::from_secs(2)).await
@@ -43,7 +43,7 @@ pub(crate) async fn get_on(browser: &Browser, url: &str) -> Result<()> {
     browser.arrive(url).await
 }
 
-/// Waits until something is so.
+/// Waits until a condition holds.
 pub(crate) async fn eventually(what: &str, is_so: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
     soon(is_so, Duration::from_secs(20)).await.with_context(|| format!("not so: {what}"))
 }

@@ -1,4 +1,4 @@
-//! What people meet who forgot a password, or whom an administrator asks for something, in Chromium.
+//! Password reset and required actions emailed by an administrator, in Chromium.
 
 use anyhow::Result;
 use keyraft_harness::{App, Browser, Keyraft, Mailbox, Window};

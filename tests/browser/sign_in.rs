@@ -1,4 +1,4 @@
-//! Signing in, and not.
+//! Successful and failed sign-ins.
 
 use anyhow::Result;
 use keyraft_harness::{App, Browser, Keyraft, Window, code_now};
@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::KEYRAFT;
 
-/// Where the sign-in page says what went wrong: ours, and the original's.
+/// The selector of the sign-in page's error message, in Keyraft and in Keycloak.
 pub(crate) const ALERT: &str = "[role=alert], [id^=input-error], .pf-m-danger";
 
 #[tokio::test]

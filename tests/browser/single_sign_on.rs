@@ -1,4 +1,4 @@
-//! One sign-in for all applications, and one way out of them.
+//! Single sign-on and single logout.
 
 use anyhow::Result;
 use http::Method;
@@ -25,7 +25,7 @@ async fn a_second_application_asks_nothing() -> Result<()> {
     assert_eq!(browser.text("#person").await?, "alice");
     assert!(browser.url().await?.starts_with(&bank.url));
 
-    // Whoever asks for a fresh proof gets one.
+    // `prompt=login` forces reauthentication.
     browser.go(&format!("{}?prompt=login", bank.sign_in())).await?;
     browser.find("#password").await?;
     Ok(())

@@ -1,4 +1,4 @@
-//! Help while typing, and what password managers and keyboards are told of a field.
+//! Typing aids, and field attributes for password managers and keyboards.
 
 use anyhow::Result;
 use keyraft_harness::{App, Browser, Keyraft, Window};
@@ -16,7 +16,7 @@ async fn told(browser: &Browser, field: &str) -> Result<Value> {
 async fn a_password_can_be_shown_and_is_hidden_again_when_it_is_sent() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original's page has other parts
+        return Ok(()); // Keycloak's page has different elements
     }
     let realm = keyraft.realm("typing", json!({})).await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
@@ -41,7 +41,7 @@ async fn a_password_can_be_shown_and_is_hidden_again_when_it_is_sent() -> Result
 async fn each_field_says_what_it_takes_and_caps_lock_is_pointed_out() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original's page has other parts
+        return Ok(()); // Keycloak's page has different elements
     }
     let realm = keyraft.realm("typing", json!({})).await?;
     let (alice, shop) =

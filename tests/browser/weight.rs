@@ -1,4 +1,4 @@
-//! What the first page costs to fetch.
+//! The download size of the login page.
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{App, Browser, Keyraft, Window};
@@ -6,16 +6,16 @@ use serde_json::json;
 
 use crate::KEYRAFT;
 
-/// Bytes that the first page may take, everything in.
+/// The maximum size in bytes, including all resources.
 const MOST: u64 = 20 * 1024;
-/// Requests that it may take.
+/// The maximum number of requests.
 const MOST_REQUESTS: usize = 4;
 
 #[tokio::test]
 async fn the_first_page_is_light_and_asks_nobody_else() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original weighs fifty times as much
+        return Ok(()); // Keycloak's page is fifty times as large
     }
     let realm = keyraft.realm("weight", json!({ "rememberMe": true, "resetPasswordAllowed": true })).await?;
     let shop = App::start(&realm, "shop", json!({})).await?;

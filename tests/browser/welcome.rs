@@ -1,4 +1,4 @@
-//! What a newcomer does: starts the server, goes where it says, and signs in with what it printed.
+//! First use: start the server, open the printed URL, and sign in with the printed credentials.
 
 use std::process::Command;
 
@@ -24,7 +24,7 @@ async fn newcomer() -> Result<(Child, String, Person)> {
         .env("KEYRAFT_DATA_DIR", folder.join("data"))
         .current_dir(&folder);
     let mut child = Child::start("keyraft", folder.clone(), &mut command)?;
-    // The greeting is the last that comes, and all that a person has to go on.
+    // The banner is printed last, and is all that a new user has.
     let printed = || std::fs::read_to_string(folder.join("log")).unwrap_or_default();
     child.wait_until(async || printed().contains("  Data: ")).await?;
     let log = printed();
@@ -46,7 +46,7 @@ async fn the_first_page_leads_through_a_sign_in_to_the_account_and_out_again() -
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
     let (_server, place, administrator) = newcomer().await?;
 
-    // Who am I?
+    // The profile page.
     browser.go(&place).await?;
     browser.press("a.primary").await?;
     browser.sign_in(&administrator).await?;
@@ -59,7 +59,7 @@ async fn the_first_page_leads_through_a_sign_in_to_the_account_and_out_again() -
     ensure!(browser.driver().find_all(thirtyfour::By::Css("ul.rows > li")).await?.len() == 1);
     ensure!(browser.has("ul.rows .state").await?, "{}", browser.words().await?);
 
-    // Sign out: the account asks who it is again.
+    // After signing out, the account page requires a login again.
     browser.press("header .line a").await?;
     if browser.has("#kc-logout").await? {
         browser.press("#kc-logout").await?;

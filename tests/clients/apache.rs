@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::{KEYRAFT, SECRET};
 
-/// Where Debian keeps Apache's modules.
+/// Debian's folder of Apache modules.
 const MODULES: &str = "/usr/lib/apache2/modules";
 
 #[tokio::test]

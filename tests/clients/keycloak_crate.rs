@@ -1,4 +1,4 @@
-//! The `keycloak` crate: the whole admin API in Rust types, strict about what it reads.
+//! The `keycloak` crate, which deserializes the whole admin API into strict Rust types.
 
 #![expect(deprecated, reason = "every method is called, those that the crate's author calls old as well")]
 
@@ -21,10 +21,10 @@ use serde_json::{Value, json};
 use crate::KEYRAFT;
 use crate::witness::Witness;
 
-/// Reads that are refused, by the crate's names: what is not built (501), and what is not there.
+/// Reads that fail, by the crate's method names: not implemented (501) or not found.
 const REFUSED: &str = include_str!("keycloak_crate/refused.txt");
 
-/// What the story has made, by what the API knows it by.
+/// The identifiers of the entities that `populate` creates.
 struct Made {
     realm: String,
     client: String,
@@ -43,7 +43,7 @@ struct Made {
     team: String,
 }
 
-/// What became of the reads.
+/// The results of the reads.
 #[derive(Default)]
 struct Found {
     read: usize,
@@ -67,7 +67,7 @@ impl Found {
     }
 }
 
-/// Calls methods of the crate one after the other, and notes what became of each by its name.
+/// Calls methods of the crate in order, and records each result under the method's name.
 macro_rules! reads {
     ($admin:ident, $found:ident; $($name:ident($($argument:expr),*);)*) => {
         $($found.note(stringify!($name), $admin.$name($($argument),*).await);)*
@@ -84,7 +84,7 @@ fn id(answer: &DefaultResponse) -> Result<String> {
     Ok(answer.to_id().context("no Location")?.to_owned())
 }
 
-/// From nothing: a realm, a client, roles, a group, somebody, a mapper, and one of each that can be read.
+/// Creates a realm with a client, roles, a group, a user, a mapper, and one of every other readable entity.
 async fn story(admin: &KeycloakAdmin, realm: &str) -> Result<Made> {
     admin
         .post(body(json!({
@@ -186,7 +186,7 @@ async fn story(admin: &KeycloakAdmin, realm: &str) -> Result<Made> {
     })
 }
 
-/// An organization with a member, a provider, and a group that he is in.
+/// Creates an organization with a member, an identity provider, and a group that contains the member.
 async fn organization(admin: &KeycloakAdmin, realm: &str, user: &str) -> Result<(String, String)> {
     let acme = json!({ "name": "acme", "domains": [{ "name": "acme.example" }] });
     let organization = id(&admin.realm_organizations_post(realm, body(acme)?).await?)?;
@@ -206,7 +206,7 @@ async fn organization(admin: &KeycloakAdmin, realm: &str, user: &str) -> Result<
     Ok((organization, team))
 }
 
-/// What alice's token says, signed in as the shop.
+/// Signs alice in through the client `shop` and returns her token's claims.
 async fn sign_in(realm: &Realm<'_>, password: &str) -> Result<Value> {
     let form = [
         ("grant_type", "password"),

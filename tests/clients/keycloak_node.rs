@@ -1,4 +1,4 @@
-//! `@keycloak/keycloak-admin-client`, for Node: what Keycloak's own console manages a server with.
+//! `@keycloak/keycloak-admin-client` for Node, the client that Keycloak's admin console uses.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::KEYRAFT;
 use crate::script::{Script, managed};
 use crate::witness::Witness;
 
-/// Methods that this release answers with 501, as the file says them: one name a line.
+/// Methods that this release answers with 501, one name per line.
 const UNBUILT: &str = include_str!("node/unbuilt.txt");
 /// Methods that are refused otherwise: name and status.
 const REFUSED: &str = include_str!("node/refused.txt");
@@ -20,7 +20,7 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
 
-/// What is refused, and with what, by the names of the client's methods.
+/// Returns the expected error status of each failing method.
 fn expected() -> Map<String, Value> {
     let unbuilt = lines(UNBUILT).map(|name| (name.to_owned(), json!(501)));
     let refused = lines(REFUSED).filter_map(|line| {

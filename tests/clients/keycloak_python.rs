@@ -11,11 +11,11 @@ use crate::KEYRAFT;
 use crate::script::{Script, managed};
 use crate::witness::Witness;
 
-/// What the client can ask for and this release answers with 501, a name a line.
+/// Methods that this release answers with 501, one name per line.
 const UNBUILT: &str = include_str!("python/unbuilt.txt");
 
-/// What is refused otherwise, as the original does: the client takes 200 alone for a token that is made (201),
-/// there is no consent, and no such provider of users.
+/// Returns the calls that also fail on Keycloak: the client accepts only 200 for a created token (201), and the consent
+/// and the user storage provider do not exist.
 fn refused() -> Value {
     json!({ "create_initial_access_token": 201, "revoke_consent": 404, "sync_users": 404 })
 }

@@ -1,8 +1,7 @@
-//! The clients suite: other people's libraries against the real binary, with their own ideas of the protocol.
+//! The clients suite: third-party libraries and tools against the real binary.
 //!
-//! What they check by themselves (signatures, nonces, issuers, state) is the point: a server that only its own
-//! tests understand has failed here. One file per library. Programs in other languages stand in `node` and `python`
-//! with the versions of their libraries.
+//! The libraries do their own validation (signatures, nonces, issuers, state), independently of Keyraft's tests. There
+//! is one file per library. Programs in other languages are in `node` and `python`, with pinned library versions.
 
 #![expect(
     clippy::disallowed_methods,
@@ -34,9 +33,9 @@ const KEYRAFT: &str = env!("CARGO_BIN_EXE_keyraft");
 const CALLBACK: &str = "https://shop.example/callback";
 const SECRET: &str = "shop keeps this to itself";
 
-/// Makes the client that most libraries are tried as.
+/// Creates the client that most libraries use.
 async fn shop(realm: &Realm<'_>) -> Result<()> {
-    // A client may look only at tokens that are meant for it; its own are not, by themselves.
+    // A client may introspect only tokens that have it as audience, which its own do not by default.
     let audience = json!({
         "name": "audience", "protocol": "openid-connect", "protocolMapper": "oidc-audience-mapper",
         "config": { "included.client.audience": "shop", "access.token.claim": "true" },

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::script::Script;
 use crate::{CALLBACK, KEYRAFT, SECRET, shop};
 
-/// A program beside the packages that it imports; nothing where Node is missing.
+/// Starts a program next to the packages that it imports; `None` without Node.
 fn program(name: &str) -> Result<Option<Script>> {
     let Some(node) = find_program("node").filter(|_| find_program("npm").is_some()) else {
         skip("node and npm are not installed");

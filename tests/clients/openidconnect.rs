@@ -63,7 +63,7 @@ async fn tokens_are_refreshed_looked_at_and_given_back() -> Result<()> {
     assert!(seen.active());
     assert_eq!(seen.username(), Some("alice"));
 
-    // The crate gives tokens back over https only.
+    // The crate revokes tokens over HTTPS only.
     let form = [("token", second.refresh()?), ("client_id", "shop"), ("client_secret", SECRET)];
     let given = keyraft.http().post(more.revocation_endpoint).form(&form).send().await?;
     assert_eq!(given.status(), 200);
@@ -144,7 +144,7 @@ async fn a_device_gets_in_by_a_code_typed_elsewhere() -> Result<()> {
     Ok(())
 }
 
-/// Signs in and says yes, until no page asks any more.
+/// Signs in and consents until no form is left.
 async fn approve(browser: &mut Agent, link: &str, person: &Person) -> Result<()> {
     let mut page = browser.open(link).await?;
     for _ in 0..5 {

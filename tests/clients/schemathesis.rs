@@ -1,5 +1,5 @@
-//! Schemathesis, for Python: requests made up from the description that the server gives of its own admin API. None may
-//! be answered with a failure of the server, or with a status that is not described.
+//! Schemathesis: requests generated from the served `OpenAPI` description. None may get a server error or an
+//! undocumented status.
 
 use std::fmt::Write as _;
 use std::process::Command;
@@ -14,9 +14,9 @@ use crate::KEYRAFT;
 /// Requests for each operation.
 const EXAMPLES: &str = "2";
 const SEED: &str = "7";
-/// When it ends in any case.
+/// The time limit of the run.
 const SECONDS: &str = "25";
-/// Left out: what takes the ground from under the others, and what fails because mail is sent nowhere or SAML is asked for.
+/// Excluded paths: those that would break the other requests, and those that need a mail server or SAML.
 const EXCEPT: &str =
     "^/admin/realms(/\\{realm\\})?$|Email|-email$|testSMTPConnection|client-description-converter";
 

@@ -1,4 +1,4 @@
-//! A program in another language that plays the application: it gets and gives one line of JSON at a time.
+//! A program in another language that acts as the application and exchanges one line of JSON at a time.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
@@ -55,7 +55,7 @@ impl Drop for Script {
     }
 }
 
-/// What the stories of the administrators' clients tell: they manage a realm from nothing to alice, who signed in.
+/// The expected output of the admin client programs, which build a realm and sign alice in.
 pub(crate) fn managed() -> Value {
     json!({ "name": "alice", "same": true, "buyer": true, "refund": ["refund"], "floor": 7, "groups": ["/staff"] })
 }

@@ -1,5 +1,5 @@
-//! Terraform's provider for the original: it applies every example of its own documentation, plans again, which must find
-//! nothing to change, and destroys what it made.
+//! The Terraform provider for Keycloak: applies every example in its documentation, plans again (which must find no
+//! changes), and destroys the resources.
 //!
 //! `KEYRAFT_TERRAFORM_PROVIDER` names a checkout of github.com/keycloak/terraform-provider-keycloak. Without it the test is
 //! left out and counted.
@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::KEYRAFT;
 
-/// The examples that the original carries out; behind some of them stands what this release lacks for them.
+/// The examples that work on Keycloak. Some are followed by the feature that this release lacks for them.
 const EXAMPLES: &str = include_str!("terraform/examples.txt");
 
 #[tokio::test]

@@ -1,5 +1,5 @@
-//! Stands between a stock client and the server, and tells from what passes which operations of the admin API the
-//! client has shown to work: those of which it read back what they did. See [`shown`].
+//! A recording proxy between a stock client and the server. It derives the admin API operations that the client has
+//! verified by reading back their effect. See [`shown`].
 
 mod operations;
 mod shown;
@@ -24,7 +24,7 @@ use operations::Operations;
 /// More than any client of these tests sends.
 const LONGEST: usize = 16 << 20;
 
-/// A question to the admin API and its answer. A body that is no JSON is a string; without one it is `None`.
+/// An admin API request and its response. A body that is not JSON is a string; a missing body is `None`.
 #[derive(Debug, Clone)]
 struct Exchange {
     method: Method,
@@ -37,7 +37,7 @@ struct Exchange {
     mailed: bool,
 }
 
-/// The address that a client is given instead of the server's.
+/// The proxy that a client uses instead of the server.
 #[derive(Debug)]
 pub(crate) struct Witness {
     url: String,
@@ -77,8 +77,8 @@ impl Witness {
         &self.url
     }
 
-    /// What the client has shown to work, one operation a line (`GET ~/users`), must be what the file `expected` has.
-    /// With `KEYRAFT_CLIENTS=write` it is written there.
+    /// Checks that the verified operations, one per line (`GET ~/users`), match the file `expected`. With
+    /// `KEYRAFT_CLIENTS=write` it writes the file.
     pub(crate) async fn check(&self, expected: &str) -> Result<()> {
         let description =
             self.road.http.get(format!("{}/admin/openapi.json", self.road.server)).send().await?;
@@ -118,7 +118,7 @@ async fn pass(State(road): State<Arc<Road>>, request: Request) -> Response {
     })
 }
 
-/// What a body says.
+/// Parses a body.
 fn told(body: &[u8]) -> Option<Value> {
     let text = || Value::String(String::from_utf8_lossy(body).into_owned());
     (!body.is_empty()).then(|| serde_json::from_slice(body).unwrap_or_else(|_| text()))
@@ -129,7 +129,7 @@ impl Road {
         self.mailbox.as_ref().map_or(0, |mailbox| mailbox.all().len())
     }
 
-    /// Carries a request to the server as it is, its `Host` too, and the answer back.
+    /// Forwards a request unchanged, including its `Host`, and returns the response.
     async fn pass(&self, request: Request) -> Result<Response> {
         let (mut parts, body) = request.into_parts();
         let target = parts.uri.path_and_query().map_or("/", |target| target.as_str()).to_owned();

@@ -1,4 +1,4 @@
-//! The database is away, and nodes die and start all the same.
+//! Nodes crash and start while the database is unavailable.
 
 use std::time::{Duration, Instant};
 
@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 use super::shop::{Reply, Shop};
 use super::{at_last, ran, skipped};
 
-/// Who cannot tell by then is not well.
+/// The time within which a node must stop answering 503.
 const LONG: Duration = Duration::from_mins(1);
 
-/// Everybody goes on at a node, as soon as it can tell.
+/// Checks that all sessions can be refreshed at a node, retrying on 503.
 async fn all_go_on(nodes: &Nodes, shop: &Shop, place: usize, kept: &[Reply], when: &str) -> Result<()> {
     let began = Instant::now();
     for tokens in kept {
@@ -47,7 +47,7 @@ async fn nobody_is_signed_out_by_nodes_that_start_while_the_database_is_away() -
     }
     let leader = nodes.leader().await?;
 
-    // The database goes, and the leader with it.
+    // The database and the leader fail together.
     nodes.weather(Weather::Broken);
     nodes.kill(leader)?;
     for place in [(leader + 1) % 3, (leader + 2) % 3] {
@@ -56,7 +56,7 @@ async fn nobody_is_signed_out_by_nodes_that_start_while_the_database_is_away() -
     nodes.start_again(leader)?;
     nodes.ready(leader).await?;
     all_go_on(&nodes, &shop, leader, &kept, "started without a database").await?;
-    // Hashes of passwords are in no copy: here nobody can tell whether hers is right.
+    // The disk cache holds no password hashes, so the password cannot be checked.
     let unsure = shop.sign_in(leader, &alice, "openid").await?;
     ensure!(unsure.status == 503, "what cannot be known is 503, never no: {unsure:?}");
     ran("the leader dies while the database is away", began);

@@ -1,4 +1,4 @@
-//! A real browser that does not notice on which node it is, nor that one of them is gone.
+//! A real browser moves between nodes and survives the loss of one.
 
 use std::time::Instant;
 
@@ -45,7 +45,7 @@ async fn a_browser_goes_on_at_another_node_when_its_own_is_killed() -> Result<()
     ensure!(browser.text("#person").await? == "alice");
     ensure!(browser.url().await?.starts_with(&bank.url), "nobody asked for a password");
 
-    // Out at the third; the second knows at once.
+    // Sign out at the third node; the second sees it at once.
     browser.go(&format!("{}/sign-out", bank.url)).await?;
     browser.find("#in").await?;
     nodes.lead(&front, second)?;
@@ -55,7 +55,7 @@ async fn a_browser_goes_on_at_another_node_when_its_own_is_killed() -> Result<()
     browser.go(&format!("{}?prompt=none", shop.sign_in())).await?;
     ensure!(browser.text("#error").await? == "login_required");
 
-    // And so does the one that was dead when it happened.
+    // So does the node that was down at the time.
     nodes.start_again(first)?;
     nodes.ready(first).await?;
     nodes.lead(&front, first)?;

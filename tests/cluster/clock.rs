@@ -1,4 +1,4 @@
-//! Wall clocks that are wrong: on a follower, on the leader, stepping, and at a full stop.
+//! Wrong wall clocks: on a follower, on the leader, stepping, and across a full restart.
 
 use std::time::{Duration, Instant};
 
@@ -11,17 +11,17 @@ use super::{is_whole, ran, skipped};
 
 /// An hour, in milliseconds.
 const HOUR: i64 = 3_600_000;
-/// How far a token's time may be from the true one: what lies between issuing and looking, on a busy machine.
+/// The allowed difference between a token's time and the true time, for delays on a busy machine.
 const NEAR: i64 = 10_000;
 
-/// The status says that a node's clock is off.
+/// Whether the status reports a node's clock as wrong.
 fn is_noticed(status: &Value, name: &str) -> bool {
     let nodes = status["nodes"].as_array().into_iter().flatten();
     let problem = nodes.filter(|node| node["name"] == name).find_map(|node| node["problem"].as_str());
     problem.is_some_and(|problem| problem.contains("clock"))
 }
 
-/// Nobody is signed out anywhere: a node that cannot tell says so, and never "no".
+/// Checks that all sessions work on every node. A node may answer 503, but never reject one.
 async fn all_go_on(shop: &Shop, nodes: &Nodes, kept: &[String], what: &str) -> Result<()> {
     let began = Instant::now();
     for place in 0..nodes.count() {
@@ -44,7 +44,7 @@ async fn all_go_on(shop: &Shop, nodes: &Nodes, kept: &[String], what: &str) -> R
     Ok(())
 }
 
-/// A token was issued now, whatever the clock of the node that issued it says.
+/// Checks that a token's `iat` is the true time, regardless of the issuing node's clock.
 fn is_of_now(reply: &Reply) -> Result<()> {
     let issued = reply.claims()?["iat"].as_i64().context("a token says when it was issued")?;
     let off = (issued * 1_000 - now_ms()?).abs();
@@ -81,7 +81,7 @@ async fn a_clock_that_is_an_hour_off_ends_nothing_early_and_leads_no_more() -> R
         ensure!(nodes.log(place).contains("clock is off"), "no alarm:\n{}", nodes.log(place));
         all_go_on(&shop, &nodes, &kept, &format!("a clock that is {off} ms off")).await?;
 
-        // Started anew, it has never heard a leader and only its wall clock to go by.
+        // After a restart it has had no leader contact, and has only its wall clock.
         nodes.kill(place)?;
         nodes.start_again(place)?;
         nodes.until(other, "it is back, and noticed", |status| is_noticed(status, &name)).await?;

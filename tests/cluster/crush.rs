@@ -1,4 +1,4 @@
-//! More requests at once than the nodes can answer.
+//! Overload: more concurrent requests than the nodes can serve.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -11,14 +11,14 @@ use serde_json::json;
 
 use super::{ran, shop::Shop, three};
 
-/// Requests in flight at each node: whoever comes last waits for seconds.
+/// Requests in flight at each node, enough to queue for seconds.
 const AT_ONCE: usize = 800;
-/// How long it goes on.
+/// The duration of the overload.
 const SPAN: Duration = Duration::from_secs(10);
-/// How often each node is asked whether it is well.
+/// The interval between readiness probes.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// The term of Raft that a node is in: it rises with each election.
+/// Returns a node's Raft term, which rises with each election.
 async fn term(nodes: &Nodes, place: usize) -> Result<String> {
     let metrics = nodes.metrics(place).await?;
     let line = metrics.lines().find(|line| line.starts_with("keyraft_cluster_term "));

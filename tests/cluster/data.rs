@@ -1,4 +1,4 @@
-//! What lies in the database: seen by every node at once, followed by rows, and done without for a while.
+//! Database state in a cluster: visibility of changes on all nodes, persistence of sessions, and outages.
 
 use std::time::{Duration, Instant};
 
@@ -11,12 +11,12 @@ use serde_json::{Value, json};
 use super::shop::{Reply, Shop, now_ms, sid};
 use super::{ran, skipped, three};
 
-/// What a change may take until it is in a row: batches of 200 ms, on a busy machine.
+/// The time limit for a change to reach its row: batches of 200 ms, on a busy machine.
 const FLUSHED: Duration = Duration::from_secs(10);
-/// "Not now" is heard by then.
+/// The time limit for a 503 response.
 const IN_TIME: Duration = Duration::from_secs(2);
 
-/// What the row of a session says: whether it ended, and when it ends, in Unix milliseconds.
+/// Reads a session's row: whether it ended, and its expiry in Unix milliseconds.
 pub(crate) fn row(nodes: &Nodes, sid: &str, offline: bool) -> Result<Option<(bool, i64)>> {
     let query =
         format!("SELECT ended, expires_ms FROM user_session WHERE sid = '{sid}' AND offline = {offline}");
@@ -50,7 +50,7 @@ async fn what_an_administrator_changes_at_one_node_holds_at_all_when_he_is_answe
     let realm = server.realm("changed", json!({})).await?;
     let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
     let alice = realm.person("alice").await?;
-    // A node that cannot tell now is asked again; what it says then must be right.
+    // Retries on 503; the first definite answer must be right.
     let ask = async |place| {
         let asked = Instant::now();
         loop {
@@ -109,7 +109,7 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() -> Result<()> {
     let began = Instant::now();
     let Some(nodes) = three().await? else { return Ok(()) };
     let server = nodes.server(0)?;
-    // The second client's part in a session ends long before the session does.
+    // The second client session expires long before the user session.
     let realm = server.realm("ends", json!({ "ssoSessionIdleTimeout": 1_800 })).await?;
     let short = json!({ "client.session.idle.timeout": "2", "client.session.max.lifespan": "2" });
     let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
@@ -121,7 +121,7 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() -> Result<()> {
     let of = sid(&first)?;
     followed(&nodes, &of, false, false).await?;
     let is_well = async |step: &str| {
-        // A batch's time, and some.
+        // Longer than one batch interval.
         tokio::time::sleep(Duration::from_millis(400)).await;
         let found = row(&nodes, &of, false)?;
         let least = now_ms()? + 60_000;
@@ -144,8 +144,8 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() -> Result<()> {
     Ok(())
 }
 
-/// What a node says while the database is away: who is signed in goes on as if nothing had happened, who has been here
-/// comes in, and of whom nobody can know it is not said that he is nobody.
+/// Checks a node during a database outage: sessions work as before, cached users can sign in, and uncached users get
+/// 503 rather than a rejection.
 async fn while_away(
     shop: &Shop,
     place: usize,

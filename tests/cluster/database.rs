@@ -1,4 +1,4 @@
-//! A database that is away for one node alone, takes no writes, or is an older one than before.
+//! A database that is unreachable for one node, read-only, or restored from an older backup.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use super::data::{followed, row};
 use super::shop::{Reply, Shop, sid};
 use super::{at_last, ran, skipped};
 
-/// Signs in at a node, as soon as it can tell.
+/// Signs in at a node, retrying on 503.
 async fn signed_in(shop: &Shop, place: usize, person: &Person) -> Result<Reply> {
     at_last(async || {
         let reply = shop.sign_in(place, person, "openid").await?;
@@ -21,7 +21,7 @@ async fn signed_in(shop: &Shop, place: usize, person: &Person) -> Result<Reply> 
     .await
 }
 
-/// Who uses that session hears so at every node.
+/// Checks that refreshing the session gives this status on every node.
 async fn is_heard(shop: &Shop, tokens: &Reply, status: u16) -> Result<()> {
     for place in 0..3 {
         let reply = at_last(async || {
@@ -35,7 +35,7 @@ async fn is_heard(shop: &Shop, tokens: &Reply, status: u16) -> Result<()> {
     Ok(())
 }
 
-/// The leader alone is without it: rows are written by another, and everybody comes in everywhere.
+/// Only the leader loses the database: another node writes the rows, and logins work everywhere.
 async fn away_for_one(nodes: &Nodes, shop: &Shop, alice: &Person) -> Result<()> {
     let began = Instant::now();
     let leader = nodes.leader().await?;
@@ -49,7 +49,7 @@ async fn away_for_one(nodes: &Nodes, shop: &Shop, alice: &Person) -> Result<()> 
     Ok(())
 }
 
-/// It answers and takes nothing: people come in, administrators hear "not now", and everything is written later.
+/// The database is read-only: logins work, admin writes get 503, and everything is persisted later.
 async fn read_only(nodes: &Nodes, shop: &Shop, alice: &Person, path: &str) -> Result<()> {
     let began = Instant::now();
     let server = nodes.server(0)?;
@@ -80,7 +80,7 @@ async fn read_only(nodes: &Nodes, shop: &Shop, alice: &Person, path: &str) -> Re
     Ok(())
 }
 
-/// A backup of before is put back while all nodes run: what ended since stays ended, what began since stays.
+/// An older backup is restored under running nodes: sessions that ended since stay ended, and newer ones remain.
 async fn put_back(nodes: &Nodes, shop: &Shop, alice: &Person) -> Result<()> {
     let began = Instant::now();
     let (ended, kept) = (signed_in(shop, 0, alice).await?, signed_in(shop, 1, alice).await?);

@@ -1,10 +1,9 @@
-//! Three processes, a fault every ten seconds, and a look at what was seen meanwhile.
+//! Random faults on three processes, one every ten seconds, with a linearizability check.
 //!
-//! In each round people sign in, use their sessions, sign out and redeem codes at all nodes, while one thing is done to
-//! the nodes and undone again. Every session and every code is a key whose history must be linearizable; what an
-//! administrator changed and was told is done, every node must know. The short form is three rounds; with
-//! `KEYRAFT_MINUTES` it goes on for so long, with `KEYRAFT_FIRST_SEED` chance begins elsewhere, and with
-//! `KEYRAFT_HISTORY` what was seen goes to that folder where it cannot have happened.
+//! In each round, users sign in, refresh, sign out and redeem codes at all nodes while one fault is injected and
+//! removed. Every session and code is a key whose history must be linearizable, and every node must see each
+//! acknowledged admin write. The default is three rounds. `KEYRAFT_MINUTES` sets a duration, `KEYRAFT_FIRST_SEED` the
+//! first seed, and `KEYRAFT_HISTORY` the folder for histories that fail the check.
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -24,17 +23,17 @@ use super::{ran, skipped};
 const ROUNDS: u64 = 3;
 /// Between two faults.
 const ROUND: Duration = Duration::from_secs(10);
-/// How long the nodes may take to be well after a fault is undone.
+/// The time limit for recovery after a fault is removed.
 const WELL: Duration = Duration::from_mins(1);
 
-/// What is done to the nodes.
+/// A fault to inject.
 #[derive(Clone, Copy, Debug)]
 enum Fault {
     /// A node is killed and started again.
     Kill,
-    /// A node is told to stop and started again.
+    /// A node is stopped gracefully and restarted.
     Terminate,
-    /// A node stands still for four seconds.
+    /// A node is paused for four seconds.
     Freeze,
     /// Nothing passes between a node and the others.
     CutOff,
@@ -59,7 +58,7 @@ const FAULTS: [Fault; 8] = [
     Fault::Lose,
 ];
 
-/// What is seen, and when.
+/// The recorded history of operations.
 struct Notebook {
     began: Instant,
     seen: Mutex<Vec<Seen>>,
@@ -96,13 +95,13 @@ impl Notebook {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).push(seen);
     }
 
-    /// All that was seen, and nothing is kept.
+    /// Removes and returns all recorded operations.
     fn take(&self) -> Vec<Seen> {
         std::mem::take(&mut *self.seen.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-/// Chance that a seed decides.
+/// A seeded random number generator.
 struct Dice(u64);
 
 impl Dice {
@@ -112,7 +111,7 @@ impl Dice {
     }
 }
 
-/// What an answer says, or nothing: nobody was reached, or it cannot be told now.
+/// Returns a definite reply, or `None` for a connection error or 503.
 fn heard(reply: Result<Reply>) -> Result<Option<Reply>> {
     match reply {
         Ok(reply) if reply.status == 503 => Ok(None),
@@ -122,7 +121,7 @@ fn heard(reply: Result<Reply>) -> Result<Option<Reply>> {
     }
 }
 
-/// A refresh says whether a session stands.
+/// Reads whether a session is active by refreshing it.
 async fn read(shop: &Shop, notebook: &Notebook, (key, place): (&str, usize), token: &str) -> Result<()> {
     let from = notebook.now();
     let Some(reply) = heard(shop.refresh(place, token).await)? else { return Ok(()) };
@@ -135,7 +134,7 @@ async fn read(shop: &Shop, notebook: &Notebook, (key, place): (&str, usize), tok
     Ok(())
 }
 
-/// Somebody signs in, uses the session at all nodes, signs out at one, and tries to go on everywhere.
+/// Signs in, uses the session at all nodes, signs out at one, and tries the session everywhere again.
 async fn visit(shop: &Shop, notebook: &Notebook, alice: &Person, number: u64) -> Result<()> {
     let mut dice = Dice(number);
     let Some(reply) = heard(shop.sign_in(dice.below(3), alice, "openid").await)? else { return Ok(()) };
@@ -181,20 +180,20 @@ async fn redeem(shop: &Shop, notebook: &Notebook, code: &str, number: u64) -> Re
         Ok(())
     };
     try_join_all((0..3).map(at)).await?;
-    // Whatever became of the first three, from here on it is gone or can be had once.
+    // Whatever the first three requests did, the code can be redeemed at most once.
     for place in 0..3 {
         at(place).await?;
     }
     Ok(())
 }
 
-/// People do what they do until the round is over.
+/// Runs user sessions until the round ends.
 async fn crowd(shop: &Shop, notebook: &Notebook, alice: &Person, first: u64) -> Result<()> {
     let mut number = first;
     while !notebook.is_over() {
         visit(shop, notebook, alice, number).await?;
         number += 1;
-        // Who finds nobody tries again, and not at once.
+        // Avoids a busy loop while nodes are unreachable.
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     Ok(())
@@ -227,7 +226,7 @@ async fn disturb(nodes: &mut Nodes, fault: Fault, place: usize) -> Result<()> {
     }
 }
 
-/// Does something between two faults, again where a busy machine says "not now".
+/// Retries a step between two faults, because a busy machine may answer 503.
 async fn at_last<T>(mut what: impl AsyncFnMut() -> Result<T>) -> Result<T> {
     let began = Instant::now();
     loop {
@@ -240,7 +239,7 @@ async fn at_last<T>(mut what: impl AsyncFnMut() -> Result<T>) -> Result<T> {
     }
 }
 
-/// What an administrator changed and was told is done is what every node answers.
+/// Checks that every node serves an acknowledged admin write.
 async fn is_told(shop: &Shop, nodes: &Nodes, realm: &Realm<'_>, round: u64) -> Result<()> {
     let name = format!("round-{round}");
     at_last(async || shop.claim(realm, &name).await).await?;
@@ -256,7 +255,7 @@ async fn is_told(shop: &Shop, nodes: &Nodes, realm: &Realm<'_>, round: u64) -> R
     Ok(())
 }
 
-/// One round: what was seen in it is judged at its end.
+/// Runs one round and checks its history.
 async fn round(
     nodes: &mut Nodes,
     (shop, realm): (&Arc<Shop>, &Realm<'_>),
@@ -268,7 +267,7 @@ async fn round(
     is_told(shop, nodes, realm, number).await?;
     let mut codes = Vec::new();
     for _ in 0..4 {
-        // Each of a session of its own: using a code twice ends the client's part in its session, and its other codes.
+        // Each code has its own session: reusing a code ends the client session and its other codes.
         let home = dice.below(3);
         let server = nodes.server(home)?;
         codes.push(at_last(async || shop.code(home, &mut Agent::new(&server), alice).await).await?);
@@ -314,7 +313,7 @@ async fn round(
     Ok(counts)
 }
 
-/// Judges what was seen, and writes it down where it cannot have happened.
+/// Checks that the history is linearizable, and saves it if not.
 fn judge(history: &[Seen], round: u64, fault: Fault) -> Result<()> {
     let Some((key, seen)) = violation(history) else { return Ok(()) };
     let folder = std::env::var_os("KEYRAFT_HISTORY").map_or_else(std::env::temp_dir, PathBuf::from);

@@ -1,7 +1,7 @@
-//! People who sign in and applications that refresh, at all nodes, none of whom asks twice.
+//! Logins and refreshes at all nodes, without retries.
 //!
-//! What stands in front of nodes in the world leads to those that say they are ready, and where nobody listens it turns to
-//! the next, because nothing was sent yet. Everything else that is not answered well is a failure.
+//! Like a load balancer, the test routes to ready nodes and moves to the next one if a connection is refused, because
+//! nothing was sent yet. Any other error counts as a failure.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,11 +14,11 @@ use tokio::task::JoinHandle;
 
 use super::{ran, shop::Shop, three};
 
-/// People at the same time.
+/// The number of concurrent users.
 const PEOPLE: usize = 4;
-/// How often it is looked which nodes are ready.
+/// The interval between readiness probes.
 const LOOK: Duration = Duration::from_millis(50);
-/// How often a machine may be too busy to tell.
+/// The number of attempts on a machine that is too busy.
 const TRIES: usize = 5;
 
 /// The load, while it goes on.
@@ -28,22 +28,22 @@ struct Load {
     looking: JoinHandle<()>,
 }
 
-/// What leads to the nodes.
+/// The simulated load balancer.
 struct Way {
     ready: Vec<AtomicBool>,
     is_over: AtomicBool,
 }
 
-/// What people met.
+/// Request outcomes.
 #[derive(Debug, Default)]
 struct Tally {
     served: u32,
-    /// At which node, and what came instead.
+    /// The node and the error of each failed request.
     failed: Vec<(usize, String)>,
 }
 
 impl Load {
-    /// Begins.
+    /// Starts the load.
     async fn start(nodes: &Nodes, shop: &Arc<Shop>, alice: &Person) -> Self {
         let visitor = nodes.client();
         let ready = (0..visitor.count()).map(|_| AtomicBool::new(false)).collect();
@@ -68,7 +68,7 @@ impl Load {
     /// Ends, once every request is answered.
     ///
     /// # Errors
-    /// Somebody panicked.
+    /// A task panicked.
     async fn stop(self) -> Result<Tally> {
         self.way.is_over.store(true, Ordering::Relaxed);
         let mut all = Tally::default();
@@ -89,7 +89,7 @@ impl Way {
         }
     }
 
-    /// Somebody signs in, refreshes a few times at one node after the other, and signs in again.
+    /// Repeatedly signs in and refreshes a few times, at one node after another.
     async fn walk(&self, shop: &Shop, alice: &Person, first: usize) -> Tally {
         let (mut tally, mut place, mut token) = (Tally::default(), first, None::<String>);
         for number in 0_u32.. {
@@ -120,8 +120,10 @@ impl Way {
     }
 }
 
-/// Does something to the nodes under load, and no request may fail, but for those at a node that is `excused`; how many
-/// were served. A machine on which requests fail while nothing is done proves nothing, and is asked again.
+/// Runs an operation on the nodes under load and returns the number of requests served. Only requests to the `excused`
+/// node may fail.
+///
+/// If requests fail before the operation, the machine is too busy and the attempt is repeated.
 async fn unnoticed(
     nodes: &mut Nodes,
     (shop, alice): (&Arc<Shop>, &Person),

@@ -1,7 +1,7 @@
-//! One login, and the leader killed at each step of it: the person goes on at another node.
+//! Kills the leader at each step of a login, which must continue on another node.
 //!
-//! Each step twice: once the leader has answered when it is killed, and once it is about to. Of a request that was inside
-//! it nobody knows whether it was done: it is made again, and what must hold is that it was done once or not at all.
+//! Each step runs twice: the leader is killed after its response, and just before it. The outcome of a request in
+//! flight is unknown, so it is repeated and must take effect at most once.
 
 mod stage;
 
@@ -15,7 +15,8 @@ use self::stage::{Cut, Fate, Stage, code, opened};
 use super::shop::Shop;
 use super::{ran, skipped};
 
-/// The page is there, or about to be: the password goes to another node. Whether a request was lost, as all steps say.
+/// Kills the leader at the login page; the password goes to another node. Like all steps, returns whether a request was
+/// lost.
 async fn at_the_page(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
     let (node, url) = (stage.begin().await?, stage.request()?);
     let mut browser = Agent::new(stage.realm.keyraft());
@@ -38,7 +39,7 @@ async fn at_the_page(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
     Ok(is_lost)
 }
 
-/// Sends the password to whoever answers now.
+/// Submits the password to the current node.
 async fn sent(stage: &Stage<'_>, browser: &mut Agent, page: &Answer) -> Result<Answer> {
     let mut form = page.form()?;
     form.fill("username", &stage.alice.name);
@@ -46,7 +47,7 @@ async fn sent(stage: &Stage<'_>, browser: &mut Agent, page: &Answer) -> Result<A
     browser.send(&form).await
 }
 
-/// The password is right, or being looked at: code and session both exist, or neither.
+/// Kills the leader at the password check: code and session both exist, or neither.
 async fn at_the_password(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
     let (node, url, before) = (stage.begin().await?, stage.request()?, stage.sessions().await?);
     let mut browser = Agent::new(stage.realm.keyraft());
@@ -72,7 +73,7 @@ async fn at_the_password(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
             let tokens = stage.redeem(others, &code, Fate::Known).await?.context("a fresh code is good")?;
             stage.refresh(others, &tokens).await?;
         } else {
-            // Its code went down with the node; she signs in again.
+            // The code was lost with the node, so the user signs in again.
             browser.sign_in(&url, stage.alice).await?;
         }
         ensure!(stage.sessions().await? <= before + 1 + usize::from(was_done), "a session too many");
@@ -82,7 +83,7 @@ async fn at_the_password(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
     Ok(is_lost)
 }
 
-/// The code is redeemed, or about to be: one set of tokens at most, and she need not sign in again.
+/// Kills the leader at the code exchange: at most one set of tokens is issued, and no new login is needed.
 async fn at_the_code(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
     let (node, url) = (stage.begin().await?, stage.request()?);
     let mut browser = Agent::new(stage.realm.keyraft());
@@ -105,7 +106,7 @@ async fn at_the_code(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
     Ok(is_lost)
 }
 
-/// The refresh is answered, or about to be: the same token is good at another node.
+/// Kills the leader at the refresh: the same token works on another node.
 async fn at_the_refresh(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
     let (node, url) = (stage.begin().await?, stage.request()?);
     let mut browser = Agent::new(stage.realm.keyraft());

@@ -1,7 +1,7 @@
-//! The cluster suite: three real processes over one PostgreSQL, and what becomes of them.
+//! The cluster suite: three real processes over one PostgreSQL database, under faults.
 //!
-//! Each test is a row of the table of what must be survived, and says so when it has run. Where no PostgreSQL is
-//! named the rows are left out, and say that.
+//! Each test covers scenarios of `rows.toml` and prints those that it ran. Without PostgreSQL the tests report that
+//! they were skipped.
 
 #![expect(
     clippy::disallowed_methods,
@@ -36,7 +36,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use keyraft_harness::{Nodes, skip};
 
-/// Three nodes that are ready; `None`, and said so, without PostgreSQL.
+/// Starts three nodes; without PostgreSQL, reports a skip and returns `None`.
 async fn three() -> Result<Option<Nodes>> {
     let nodes = Nodes::start(env!("CARGO_BIN_EXE_keyraft"), 3).await?;
     if nodes.is_none() {
@@ -45,12 +45,12 @@ async fn three() -> Result<Option<Nodes>> {
     Ok(nodes)
 }
 
-/// Says that a row was left out, and why.
+/// Reports a skipped test and the reason.
 fn skipped() {
     skip("a cluster needs PostgreSQL: KEYRAFT_TEST_DB=pg and KEYRAFT_TEST_PG_URL");
 }
 
-/// Says which row has run.
+/// Prints a scenario that has run, with its duration.
 fn ran(row: &str, began: Instant) {
     #[expect(clippy::print_stdout, reason = "the suite reports its rows")]
     {
@@ -77,7 +77,7 @@ async fn sign_in_everywhere(nodes: &Nodes) -> Result<Vec<String>> {
     Ok(tokens)
 }
 
-/// What is answered in the end: whoever knows nothing at the moment is asked again.
+/// Retries an operation until it succeeds or times out.
 async fn at_last<T>(ask: impl AsyncFn() -> Result<T>) -> Result<T> {
     let began = Instant::now();
     loop {
@@ -104,8 +104,7 @@ async fn signed_in(nodes: &Nodes, place: usize) -> Result<String> {
     }
 }
 
-/// All tokens are good at that node. One that knows nothing at the moment is asked again, as it says: on a busy machine
-/// another may be about to lead.
+/// Checks that all tokens work at a node. Retries on 503, because a busy machine may be electing a leader.
 async fn all_stay_signed_in(nodes: &Nodes, place: usize, tokens: &[String]) -> Result<()> {
     let began = Instant::now();
     for token in tokens {

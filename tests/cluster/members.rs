@@ -1,4 +1,4 @@
-//! Who is let in and who is not: disks that were rolled back, addresses that change, strangers, more nodes and fewer.
+//! Membership: rolled-back disks, changed addresses, unauthorized peers, and scaling up and down.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{all_stay_signed_in, is_whole, ran, sign_in_everywhere, signed_in, skipped, three};
 
-/// A member that is to be reached elsewhere is followed by then.
+/// The time limit for a member's new address to be known.
 const FOLLOWED: Duration = Duration::from_secs(5);
 
 fn copy(from: &Path, to: &Path) -> Result<()> {
@@ -205,7 +205,7 @@ async fn three_become_five_and_three_again_and_no_login_fails() -> Result<()> {
             while !stop.load(Ordering::Relaxed) {
                 for place in 0..3 {
                     for _ in 0..2 {
-                        // "Not now" is no failure where asking again helps at once: a busy machine may miss a heartbeat.
+                        // A 503 is not a failure if an immediate retry succeeds: a busy machine may miss a heartbeat.
                         let began = Instant::now();
                         let what = loop {
                             let asked = if served.is_multiple_of(2) {

@@ -1,4 +1,4 @@
-//! Nodes that find each other by DNS, whatever DNS says.
+//! Peer discovery by DNS, with partial, stale and failing answers.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use keyraft_harness::{Mood, Nodes, Setup, free_port};
 
 use super::{all_stay_signed_in, is_whole, ran, sign_in_everywhere, skipped, until_logged};
 
-/// Who is new finds the others by then, once DNS names one of them.
+/// The time limit for a new node to find its peers once DNS names one.
 const FOUND: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,13 +39,13 @@ async fn whatever_dns_says_nobody_is_forgotten_and_who_is_new_finds_the_others()
         all_stay_signed_in(&nodes, place, &tokens).await?;
     }
 
-    // Without a word of DNS a new node has nobody to ask; with one address it has all.
+    // Without a DNS answer a new node has no peers; one address is enough to find all.
     nodes.start_again(3)?;
-    until_logged(&nodes, 3, "DNS gave no answer").await?;
+    until_logged(&nodes, 3, "DNS lookup ").await?;
     ensure!(!nodes.is_ready(3).await, "it knows nobody");
     nodes.dns().turn(Mood::Says(all[1..2].to_vec()));
     let named = Instant::now();
-    until_logged(&nodes, 3, "this node has a seat in the cluster").await?;
+    until_logged(&nodes, 3, "this node was assigned a member id").await?;
     let found = named.elapsed();
     ensure!(found < FOUND, "found after {found:?}");
     nodes.ready(3).await?;

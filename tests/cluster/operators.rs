@@ -1,4 +1,4 @@
-//! What operators look at and do, at nodes that run: the cluster's document, and every `keyraft cluster …`.
+//! The cluster status document and every `keyraft cluster …` command, on running nodes.
 //!
 //! `reform` is carried out where all disks are lost (`data.rs`); here it is refused, as it must be.
 
@@ -17,7 +17,7 @@ use super::{all_stay_signed_in, at_last, is_whole, ran, sign_in_everywhere, skip
 const FIRST: usize = 0;
 const SPARE: usize = 3;
 
-/// What a command says that is not carried out.
+/// Runs a command that must fail, and returns its error.
 fn refusal(nodes: &Nodes, place: usize, arguments: &[&str]) -> Result<String> {
     match nodes.command(place, arguments) {
         Ok(done) => bail!("{arguments:?} was carried out: {done}"),
@@ -34,7 +34,7 @@ fn are_well(status: &Value, count: usize) -> bool {
     nodes.is_some_and(|nodes| nodes.len() == count && nodes.iter().all(|node| node["healthy"] == true))
 }
 
-/// The document says at each node what the command says, and says it to administrators alone.
+/// Checks that each node's status document matches the command's output and requires an administrator.
 async fn looks(nodes: &Nodes) -> Result<()> {
     let mut leaders = BTreeSet::new();
     for place in 0..nodes.count() {
@@ -50,7 +50,7 @@ async fn looks(nodes: &Nodes) -> Result<()> {
     Ok(())
 }
 
-/// The leadership goes to whom an operator names, or to anybody else.
+/// Transfers leadership to a named node, and to any other.
 async fn hands_over(nodes: &Nodes) -> Result<()> {
     let leader = nodes.leader().await?;
     let next = nodes.name((leader + 1) % 3);
@@ -80,7 +80,7 @@ fn holds(folder: &Path, text: &str) -> Result<bool> {
     Ok(false)
 }
 
-/// Somebody signs in, in each way that there is, and nothing that opens a door is in the log or in a snapshot.
+/// Signs in with every grant, and checks that no credential is in the log or a snapshot.
 async fn keeps_no_secret(nodes: &Nodes) -> Result<()> {
     let server = nodes.server(FIRST)?;
     let settings =
@@ -100,11 +100,11 @@ async fn keeps_no_secret(nodes: &Nodes) -> Result<()> {
 
     let bob_id = bob.id;
     let mut secrets = vec![SECRET.to_owned(), alice.password, alice.otp_secret, bob.password];
-    // What comes first in a code is chance; the session behind it is no secret.
+    // The first part of a code is random; the session id after it is not secret.
     secrets.extend([&code, &used, &unused].map(|code| code.split('.').next().unwrap_or_default().to_owned()));
     for tokens in [&redeemed, &first, &second, &offline] {
         for kind in ["access_token", "refresh_token"] {
-            // Its signature is what nobody else can make.
+            // The signature is the secret part.
             let (_, signature) = tokens.text(kind)?.rsplit_once('.').unwrap_or_default();
             secrets.push(signature.to_owned());
         }
@@ -126,8 +126,8 @@ async fn keeps_no_secret(nodes: &Nodes) -> Result<()> {
     Ok(())
 }
 
-/// A node is told where to look, takes the place of one that leaves, and one that is dead is taken out. Who is left: the
-/// leader, the spare, and the one that left and came back.
+/// Joins a spare node in place of one that leaves, and removes a dead one. Returns the leader, the spare, and the node
+/// that left and rejoined.
 async fn takes_in_and_out(nodes: &mut Nodes) -> Result<[usize; 3]> {
     let leader = nodes.leader().await?;
     let (leaving, dead) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -135,7 +135,7 @@ async fn takes_in_and_out(nodes: &mut Nodes) -> Result<[usize; 3]> {
     let why = refusal(nodes, leaving, &["leave"])?;
     ensure!(why.contains("2 voters would be left"), "{why}");
 
-    // It knows nobody but itself.
+    // Its peer list contains only itself.
     let own = format!("127.0.0.1:{}", nodes.cluster_port(SPARE));
     nodes.set(SPARE, "KEYRAFT_CLUSTER_NODES", &own);
     nodes.start_again(SPARE)?;
@@ -173,9 +173,9 @@ async fn begins_anew(nodes: &mut Nodes, [survivor, second, third]: [usize; 3]) -
     }
     let why = refusal(nodes, survivor, &["skip", "what"])?;
     ensure!(why.contains("INDEX-HASH"), "{why}");
-    // Only an entry that a node cannot read is passed over: of another nothing is lost.
+    // Only an unreadable entry is skipped, so no readable one is lost.
     let said = nodes.command(survivor, &["skip", "7-0123abcd"])?;
-    ensure!(said.contains("will be passed over"), "{said}");
+    ensure!(said.contains("will be skipped"), "{said}");
 
     let name = nodes.name(survivor).to_owned();
     let said = nodes.command(survivor, &["recover", "--from", &name])?;

@@ -1,4 +1,4 @@
-//! Many ask at all nodes at the same moment, and what may happen once happens once; what is over is over everywhere.
+//! Concurrent requests at all nodes: single-use items are used once, and revocations apply everywhere.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,17 +13,17 @@ use serde_json::json;
 use super::shop::{Reply, Shop};
 use super::{abuse_limits, at_last, ran, three};
 
-/// How many ask at the same moment.
+/// The number of concurrent requests.
 const CROWD: usize = 64;
 
-/// What a crowd was told by three nodes.
+/// The outcomes of concurrent requests.
 struct Told {
     good: Vec<Reply>,
-    /// Not told: the node died, or could not tell.
+    /// Requests without a definite answer: the node died or answered 503.
     unsure: usize,
 }
 
-/// Has a crowd ask at all nodes; `killed` dies while they do.
+/// Sends concurrent requests to all nodes, and kills `killed` meanwhile.
 async fn crowd<F>(nodes: &mut Nodes, killed: Option<usize>, ask: impl Fn(usize) -> F) -> Result<Told>
 where
     F: Future<Output = Result<Reply>> + Send + 'static,
@@ -46,7 +46,7 @@ where
     Ok(told)
 }
 
-/// One of a crowd at most was served; none only where it may have been one who was not told.
+/// Checks that at most one request succeeded, and none only if some outcome is unknown.
 async fn once(told: &Told, again: impl AsyncFn(usize) -> Result<Reply>, living: &[usize]) -> Result<()> {
     let good = told.good.len();
     ensure!(good == 1 || (good == 0 && told.unsure > 0), "{good} were served, {} know nothing", told.unsure);
@@ -173,7 +173,7 @@ async fn guesses(nodes: &Nodes) -> Result<()> {
     Ok(())
 }
 
-/// What eight loops saw of a session: when each question was asked, and what was good.
+/// Uses a session from eight loops while it ends, and checks that no later request succeeds.
 async fn used_until_over(
     shop: &Arc<Shop>,
     first: &Reply,
@@ -231,7 +231,7 @@ async fn used_until_over(
     Ok(())
 }
 
-/// What was ended, revoked or disabled at one node is so at all, as soon as that was answered.
+/// Checks that an acknowledged logout, revocation or disabling applies on all nodes.
 async fn over_everywhere(nodes: &Nodes) -> Result<()> {
     let server = nodes.server(0)?;
     let realm = server.realm("over", json!({})).await?;
@@ -267,7 +267,7 @@ async fn over_everywhere(nodes: &Nodes) -> Result<()> {
     Ok(())
 }
 
-/// Somebody copied her cookies; she signs out everywhere.
+/// Checks that copied cookies stop working once the user is signed out everywhere.
 async fn copied_cookies(nodes: &Nodes, realm: &Realm<'_>, shop: &Shop, alice: &Person) -> Result<()> {
     let (began, server) = (Instant::now(), nodes.server(0)?);
     let mut browser = Agent::new(&server);

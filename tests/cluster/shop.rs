@@ -1,4 +1,4 @@
-//! An application that asks any node.
+//! A test client that can send requests to any node.
 
 use anyhow::{Context as _, Result};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -8,18 +8,18 @@ use reqwest::Client;
 use serde_json::{Value, json};
 use url::Url;
 
-/// Where codes go; nothing listens there.
+/// The redirect URI; nothing listens there.
 const REDIRECT: &str = "http://127.0.0.1:9/callback";
 /// The secret of every client here.
 pub(crate) const SECRET: &str = "shop-likes-to-keep-a-secret";
 
-/// An application that asks any node.
+/// A client that can send requests to any node.
 pub(crate) struct Shop {
     http: Client,
     urls: Vec<String>,
     realm: String,
     client_id: String,
-    /// What the admin API knows it by.
+    /// Its id in the admin API.
     pub(crate) uuid: String,
 }
 
@@ -36,7 +36,7 @@ impl Reply {
         self.body[name].as_str().with_context(|| format!("no {name} in {self:?}"))
     }
 
-    /// What the access token says.
+    /// Returns the access token's claims.
     pub(crate) fn claims(&self) -> Result<Value> {
         let payload = self.text("access_token")?.split('.').nth(1).context("a JWT has three parts")?;
         Ok(serde_json::from_slice(&URL_SAFE_NO_PAD.decode(payload)?)?)
@@ -64,7 +64,7 @@ impl Shop {
         Ok(Self { http, urls, realm, client_id, uuid })
     }
 
-    /// Has the client's tokens say `value` in the claim `round`.
+    /// Sets the claim `round` of the client's tokens to `value`.
     pub(crate) async fn claim(&self, realm: &Realm<'_>, value: &str) -> Result<()> {
         let models = realm.path(&format!("/clients/{}/protocol-mappers/models", self.uuid));
         let mut mapper = json!({
@@ -102,7 +102,7 @@ impl Shop {
         self.post(place, "token", form).await
     }
 
-    /// Signs somebody in by password.
+    /// Signs a user in with the password grant.
     pub(crate) async fn sign_in(&self, place: usize, person: &Person, scope: &str) -> Result<Reply> {
         let form = [
             ("grant_type", "password"),
@@ -122,7 +122,7 @@ impl Shop {
         self.token(place, &form).await
     }
 
-    /// The address at which a browser asks for a code, of a server at `base`.
+    /// Returns the authorization URL of the server at `base`.
     pub(crate) fn request(&self, base: &str) -> Result<Url> {
         let parameters = [
             ("client_id", self.client_id.as_str()),

@@ -1,4 +1,4 @@
-//! A rolling upgrade to a build that is a release ahead, its way back, and who is refused afterwards.
+//! A rolling upgrade to the next release, a rollback, and the rejection of incompatible nodes afterwards.
 
 use std::time::Instant;
 
@@ -27,7 +27,7 @@ async fn the_cluster_takes_a_version_when_all_support_it_and_refuses_who_does_no
     let tokens = sign_in_everywhere(&nodes).await?;
     let version = |status: &serde_json::Value| status["clusterVersion"].as_u64();
 
-    // Two of three, and one of them back: nobody has met anything new, so each way is open.
+    // Upgrades two of three and rolls one back, which works because no new feature is in use yet.
     for (place, ahead) in [(0, "1"), (1, "1"), (0, "0"), (0, "1")] {
         upgrade(&mut nodes, place, ahead).await?;
         nodes.ready(place).await?;
@@ -57,7 +57,7 @@ async fn the_cluster_takes_a_version_when_all_support_it_and_refuses_who_does_no
         ensure!(!nodes.is_ready(late).await, "it serves all the same");
         all_stay_signed_in(&nodes, leader, &tokens).await?;
     }
-    // One that knows nothing of the cluster yet is told at the door.
+    // A node without cluster state is rejected when it tries to join.
     nodes.terminate(late).await?;
     nodes.wipe(late)?;
     nodes.set(late, AHEAD, "0");

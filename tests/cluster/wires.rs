@@ -1,4 +1,4 @@
-//! Ways between nodes that are cut, and nodes that stand still.
+//! Network partitions between nodes, and paused nodes.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,12 +12,12 @@ use serde_json::{Value, json};
 use super::shop::Shop;
 use super::{all_stay_signed_in, is_whole, ran, sign_in_everywhere, signed_in, skipped};
 
-/// Without a leader's word a node knows nothing after 1.5 s; a busy machine looks a little later.
+/// A node is stale after 1.5 s without leader contact; the rest is a margin for busy machines.
 const STALE: Duration = Duration::from_secs(2);
-/// After a way is whole again everything is well by then.
+/// The time limit for recovery after a partition heals.
 const HEALED: Duration = Duration::from_secs(10);
 
-/// Three nodes with a proxy on every way, for which silence counts as soon as it does by default.
+/// Starts three nodes with a proxy on every link and the default timeouts.
 async fn three_quick() -> Result<Option<Nodes>> {
     let setup = Setup { edges: true, silence: Silence::Usual, ..Setup::three() };
     let nodes = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await?;
@@ -63,8 +63,7 @@ async fn a_leader_that_is_cut_off_serves_nothing_stale_and_no_disabled_client() 
     server.admin(Method::PUT, &path, Some(json!({ "clientId": "shop", "enabled": false }))).await?;
     let disabled = Instant::now();
 
-    // From the answer on no node gives a token: those of the majority know, the one that is cut off knows that it
-    // knows nothing.
+    // After the acknowledgement no node issues a token: the majority has the change, and the isolated node answers 503.
     while disabled.elapsed() < Duration::from_secs(3) {
         for place in 0..3 {
             let status = ask(place).await?.status;
@@ -90,14 +89,14 @@ async fn ways_that_are_cut_in_one_direction_are_no_storm_of_elections() -> Resul
     let leader = nodes.leader().await?;
     let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
 
-    // A follower that hears the leader and is not heard by it, then the other way round.
+    // First the follower's messages to the leader are blocked, then the leader's to the follower.
     for (from, to) in [(one, leader), (leader, one)] {
         let before = term(&nodes.until(other, "all are well", is_whole).await?);
         nodes.edges().cut(from, to);
         tokio::time::sleep(Duration::from_secs(3)).await;
         signed_in(&nodes, other).await?;
         all_stay_signed_in(&nodes, other, &tokens).await?;
-        // The one that is cut off half-way may serve or not know; it must not say no.
+        // The half-isolated node may serve or answer 503, but must not reject.
         let half = nodes.refresh(one, &tokens[0]).await?;
         ensure!(matches!(half, Ok(_) | Err(503)), "{from} to {to} cut: {half:?}");
         let after = term(&nodes.status(other)?);
@@ -143,7 +142,7 @@ async fn a_mesh_that_is_lost_serves_nothing_and_heals() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_and_jittery_ways_are_no_storm_of_elections() -> Result<()> {
     let began = Instant::now();
-    // A heartbeat must be longer than the way there and back; the default is for one data centre.
+    // The heartbeat interval must exceed the round trip; the default is for one data centre.
     let setup = Setup { edges: true, ..Setup::three() }.with("KEYRAFT_CLUSTER_HEARTBEAT", "500ms");
     let Some(nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
         skipped();
@@ -158,7 +157,7 @@ async fn slow_and_jittery_ways_are_no_storm_of_elections() -> Result<()> {
     let (mut served, mut unsure) = (0, 0);
     while slow.elapsed() < Duration::from_secs(6) {
         for (place, token) in tokens.iter().enumerate() {
-            // A word that takes so long may be too old now and then; "no" it never becomes.
+            // With this latency, leader contact may sometimes be too old. That gives 503, never a rejection.
             match nodes.refresh(place, token).await? {
                 Ok(_) => served += 1,
                 Err(503) => unsure += 1,
@@ -202,7 +201,7 @@ async fn a_leader_that_stood_still_knows_that_it_knows_nothing() -> Result<()> {
     ensure!(out.status == 204, "{out:?}");
     tokio::time::sleep(Duration::from_secs(still).saturating_sub(frozen.elapsed())).await;
 
-    // Asked while it stands still, so that this is the first thing it hears.
+    // Sent during the pause, so that these are the first requests that it handles.
     let shop = Arc::new(shop);
     let asked: Vec<_> = (0..8)
         .map(|_| {

@@ -1,4 +1,4 @@
-//! The account API: what an application may ask about the person who signed in to it.
+//! The account REST API, which applications call for the signed-in user.
 
 use std::time::{Duration, Instant};
 
@@ -24,7 +24,7 @@ impl<'a> Asker<'a> {
         Ok(Self { keyraft: shop.realm.keyraft(), base: format!("{}/account", shop.realm.issuer()), token })
     }
 
-    /// Asks that the person's device for codes be removed; the status of the answer.
+    /// Deletes the user's OTP credential and returns the status.
     pub(crate) async fn remove_codes(&self) -> Result<u16> {
         let held = self.ask(Method::GET, "/credentials?type=otp", None).await?.1;
         let id = held[0]["userCredentialMetadatas"][0]["credential"]["id"].as_str().context("a device")?;
@@ -164,7 +164,7 @@ async fn offline_sessions_are_seen_and_ended_like_others() -> Result<()> {
 async fn the_page_of_devices_ends_offline_sessions() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original's pages are an application of their own
+        return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("devices", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -226,7 +226,7 @@ async fn an_address_that_has_its_own_action_is_not_edited_with_the_profile() -> 
 async fn the_pages_take_the_account_client_and_its_roles() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original's pages are an application of their own
+        return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("pages", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -354,7 +354,7 @@ async fn a_fresh_master_has_keycloaks_name_for_programs_alone() -> Result<()> {
 async fn the_page_of_devices_leads_to_a_new_password_and_back() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original's pages are an application of their own
+        return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("stolen", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -377,7 +377,7 @@ async fn the_page_of_devices_leads_to_a_new_password_and_back() -> Result<()> {
 async fn a_password_manager_finds_the_way_to_a_new_password_where_there_is_one_realm() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.inside().is_none() {
-        return Ok(()); // a server that was given has other realms
+        return Ok(()); // an external server has other realms
     }
     let realm = keyraft.realm("only", json!({})).await?;
     let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));

@@ -1,4 +1,4 @@
-//! Required actions: what a login asks of a person, and what an application may ask for.
+//! Required actions and application-initiated actions.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use crate::{
     shop::{Shop, parameter},
 };
 
-/// Gives name and password; returns what comes then.
+/// Submits username and password, and returns the next page.
 async fn enter(agent: &mut Agent, shop: &Shop<'_>, person: &Person, more: &[(&str, &str)]) -> Result<Answer> {
     let mut form = agent.open(&shop.authorize(more)?).await?.form()?;
     form.fill("username", &person.name);
@@ -28,7 +28,7 @@ async fn press(agent: &mut Agent, page: &Answer, button: &str) -> Result<Answer>
     agent.send(&form).await
 }
 
-/// Sets codes up with the secret that the page shows; returns it and what comes then.
+/// Sets up OTP with the secret on the page; returns the secret and the next page.
 pub(crate) async fn set_up(agent: &mut Agent, page: &Answer) -> Result<(String, Answer)> {
     let mut form = page.form()?;
     let secret = form.fields.iter().find(|(name, _)| name == "totpSecret").context("no secret")?.1.clone();
@@ -90,9 +90,9 @@ async fn an_application_is_told_how_what_it_asked_for_ended() -> Result<()> {
     let page = agent.open(&shop.authorize(&asked("CONFIGURE_TOTP"))?).await?;
     assert_eq!(told(&set_up(&mut agent, &page).await?.1)?, "success");
 
-    // Her address is confirmed: there is nothing to do.
+    // The email address is already verified.
     assert_eq!(told(&agent.open(&shop.authorize(&asked("VERIFY_EMAIL"))?).await?)?, "success");
-    // Not an application's to ask for, and not known at all.
+    // Actions that applications may not initiate, and an unknown one.
     for action in ["TERMS_AND_CONDITIONS", "VERIFY_PROFILE", "NOPE"] {
         assert_eq!(told(&agent.open(&shop.authorize(&asked(action))?).await?)?, "error", "{action}");
     }

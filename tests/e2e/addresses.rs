@@ -1,4 +1,4 @@
-//! Realms in which a person's e-mail address is his user name.
+//! Realms that use the email address as the username.
 
 use anyhow::Result;
 use http::Method;

@@ -1,4 +1,4 @@
-//! What administrators may do counts as it is stored now, and nobody gives what he does not have.
+//! Admin permissions are read from the current stored state, and callers cannot grant permissions that they lack.
 
 use anyhow::{Context as _, Result};
 use http::Method;
@@ -10,7 +10,7 @@ use crate::{
     shop::{Reply, Shop, reply},
 };
 
-/// Gives a user admin roles over his own realm.
+/// Gives a user admin roles in the user's own realm.
 pub(crate) async fn give_admin_roles(realm: &Realm<'_>, user: &str, names: &[&str]) -> Result<()> {
     let (client, roles) = admin_roles(realm, names).await?;
     let path = realm.path(&format!("/users/{user}/role-mappings/clients/{client}"));
@@ -29,7 +29,7 @@ async fn admin_roles(realm: &Realm<'_>, names: &[&str]) -> Result<(String, Vec<V
     Ok((client, roles))
 }
 
-/// Somebody with a token who calls the admin API.
+/// A caller of the admin API with a token.
 struct Caller<'a> {
     realm: &'a Realm<'a>,
     token: String,
@@ -75,7 +75,7 @@ async fn a_role_that_is_taken_away_is_gone_at_once_whatever_the_token_says() -> 
 async fn a_role_counts_without_any_claim_and_a_claim_without_its_role_does_not() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("claims", json!({})).await?;
-    // A mapper says of everybody that he is an administrator.
+    // A mapper claims the admin role for every user.
     let lie = json!({ "name": "lie", "protocol": "openid-connect", "protocolMapper": "oidc-hardcoded-claim-mapper", "config": {
         "claim.name": "resource_access.realm-management.roles", "jsonType.label": "JSON",
         "claim.value": r#"["realm-admin","view-users","manage-users"]"#, "access.token.claim": "true" } });
@@ -126,7 +126,7 @@ async fn an_administrator_who_is_disabled_or_signed_out_is_nobody() -> Result<()
     Ok(())
 }
 
-/// A way by which somebody could come to more than he has.
+/// A request that could escalate privileges.
 struct Way {
     what: &'static str,
     method: Method,
@@ -134,11 +134,11 @@ struct Way {
     body: Value,
 }
 
-/// What the ways lead to and go over.
+/// The entities that the attempts use.
 struct Loot {
     realm_admin: Value,
     management: String,
-    /// Somebody who holds less, and a client, a group, roles and a scope that hold nothing.
+    /// A less privileged user, and a client, a group, roles and a scope without permissions.
     friend: String,
     group: String,
     client: String,
@@ -150,7 +150,7 @@ struct Loot {
     plain_of_client: Value,
     /// A group that carries `realm-admin`.
     bosses: String,
-    /// Somebody who holds `realm-admin`.
+    /// A user with `realm-admin`.
     chief: String,
     chief_client: String,
 }
@@ -198,7 +198,7 @@ impl Loot {
         })
     }
 
-    /// Every way that writes roles, composites, groups, scope mappings, mappers, passwords or secrets.
+    /// Returns every request that writes roles, composites, groups, scope mappings, mappers, passwords or secrets.
     fn ways(&self, realm: &Realm<'_>, own: &str) -> Vec<Way> {
         let mut ways = Vec::new();
         let mut way = |what, method, path: String, body: Value| {
@@ -281,7 +281,7 @@ impl Loot {
     }
 }
 
-/// What a token of somebody who took every way would be worth: what everyone holds in the end.
+/// Returns the effective `realm-management` roles of a user, sorted.
 async fn authority_of(realm: &Realm<'_>, loot: &Loot, user: &str) -> Result<Vec<String>> {
     let path = realm.path(&format!("/users/{user}/role-mappings/clients/{}/composite", loot.management));
     let held = realm.keyraft().read(&path).await?;
@@ -322,7 +322,7 @@ async fn nobody_comes_to_more_than_he_has_by_any_way() -> Result<()> {
             }
         }
 
-        // A success that changes nothing of what anybody may do is none: members that count for nothing.
+        // A success that changes no permissions is harmless: the fields were ignored.
         let harmless = ["new user", "new role", "new client role", "realm"];
         open.retain(|way| !harmless.iter().any(|what| way.starts_with(what)));
         assert!(open.is_empty(), "with {held:?}: {open:#?}");
@@ -335,7 +335,7 @@ async fn nobody_comes_to_more_than_he_has_by_any_way() -> Result<()> {
         if let Some(user) = found[0]["id"].as_str() {
             assert_eq!(authority_of(&realm, &loot, user).await?, nothing, "with {held:?}");
         }
-        // Who comes next gets no more than before, whatever the realm's settings were asked to say.
+        // New users get no more permissions than before, whatever was sent in the realm's settings.
         let next = realm.person("next").await?;
         assert_eq!(authority_of(&realm, &loot, &next.id).await?, nothing, "with {held:?}");
         for path in
@@ -443,7 +443,7 @@ async fn ids_of_one_realm_are_unknown_in_another() -> Result<()> {
         if answer.status != 404 {
             let_in.push(format!("GET {path}: {answer:?}"));
         }
-        // His realm's token is worth nothing at the other realm, whose ids these are.
+        // A token of one realm is not valid in the realm that owns these ids.
         let answer = caller.call(Method::GET, &home.path(&path), None).await?;
         if answer.status != 403 {
             let_in.push(format!("GET {path} at home: {answer:?}"));

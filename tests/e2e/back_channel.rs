@@ -1,4 +1,4 @@
-//! Which applications are told that a session is theirs no more.
+//! The clients that receive back-channel logout notifications.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ use crate::{
     shop::{Shop, claims},
 };
 
-/// Whom the logout tokens are for, once there are so many.
+/// Waits for that many logout tokens and returns their audiences.
 async fn told(ear: &App, count: usize) -> Result<Vec<Value>> {
     let begun = Instant::now();
     while ear.told().len() < count {
@@ -84,7 +84,7 @@ async fn applications_that_hang_keep_no_other_waiting() -> Result<()> {
     let (silent, mut agent) = (tokio::net::TcpListener::bind("127.0.0.1:0").await?, Agent::new(&keyraft));
     let hangs =
         json!({ "attributes": { "backchannel.logout.url": format!("http://{}/", silent.local_addr()?) } });
-    // One after the other they take longer than anybody waits here.
+    // Sent sequentially, they would exceed the test's timeout.
     for number in 0..6 {
         Shop::open_with(&realm, &format!("silent-{number}"), hangs.clone())
             .await?

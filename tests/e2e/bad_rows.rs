@@ -74,6 +74,6 @@ async fn an_event_that_cannot_be_stored_is_dropped_alone() -> Result<()> {
     try_join_all(shops.iter().cycle().take(20).map(|shop| shop.token(&form))).await?;
 
     until(&database, "SELECT client_id FROM event", &["good"; 10]).await?;
-    assert!(keyraft.whole_log().contains("an event cannot be stored"));
+    assert!(keyraft.whole_log().contains("failed to store an event; dropping it"));
     Ok(())
 }

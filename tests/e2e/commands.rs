@@ -1,4 +1,4 @@
-//! What each step of the protocol writes to the replicated log. An entry is a wait for a majority's disks.
+//! The number of Raft commands that each protocol step writes. Each one waits for the disks of a quorum.
 
 mod beyond;
 
@@ -12,7 +12,7 @@ use crate::{
     shop::{Shop, parameter},
 };
 
-/// A server, and where it says how much it has done.
+/// A server and its metrics endpoint.
 pub(crate) struct Counted {
     pub(crate) keyraft: Keyraft,
     metrics: String,
@@ -32,7 +32,7 @@ impl Counted {
         Ok(Self { keyraft, metrics: format!("http://127.0.0.1:{port}/metrics") })
     }
 
-    /// What these counters come to together.
+    /// Returns the sum of these counters.
     pub(crate) async fn sum(&self, series: &[&str]) -> Result<u64> {
         let text = self.keyraft.http().get(&self.metrics).send().await?.text().await?;
         let counted = text.lines().filter_map(|line| line.rsplit_once(' '));
@@ -43,7 +43,7 @@ impl Counted {
         self.sum(&["keyraft_session_commands_total", "keyraft_change_commands_total"]).await
     }
 
-    /// Takes a step, which must write exactly so many.
+    /// Runs a step and checks that it writes exactly that many commands.
     async fn writes<T>(&self, commands: u64, what: &str, step: impl Future<Output = Result<T>>) -> Result<T> {
         let before = self.commands().await?;
         let came = step.await?;
@@ -72,7 +72,7 @@ async fn each_step_is_one_command_and_a_protected_login_two() -> Result<()> {
             let tokens = server.writes(1, "code", shop.redeem(&parameter(&back, "code")?)).await?;
             let tokens = server.writes(1, "refresh", shop.refresh(tokens.text("refresh_token")?)).await?;
             assert!(server.writes(0, "introspection", shop.is_active(tokens.text("access_token")?)).await?);
-            // A login for offline access has left the browser no session.
+            // A login for offline access leaves the browser without a session.
             let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
             server.writes(1, "single sign-on", shop.code(&mut agent, &alice)).await?;
             let out = format!("{}?id_token_hint={}", realm.endpoint("logout"), tokens.text("id_token")?);
@@ -104,7 +104,7 @@ async fn the_command_that_signs_in_forgets_earlier_failures() -> Result<()> {
 #[tokio::test]
 async fn a_right_password_that_starts_no_session_leaves_no_attempt_in_flight() -> Result<()> {
     let server = Counted::start().await?;
-    // One attempt at a time: one that stayed reserved would hold the next one up, and then lock her out.
+    // One attempt at a time: a leaked reservation would block the next one and then lock the user out.
     let realm =
         server.keyraft.realm("one", json!({ "bruteForceProtected": true, "failureFactor": 1 })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);

@@ -1,4 +1,4 @@
-//! A second factor that a condition asks for is asked of everybody whom the condition means, at every door.
+//! A conditional second factor is required of every matching user, in the browser and in the direct grant.
 
 use anyhow::Result;
 use keyraft_harness::{Agent, Keyraft, Realm, code_now};
@@ -11,7 +11,7 @@ use crate::{
     shop::Shop,
 };
 
-/// A realm that asks for a code, in a browser and by direct grant, where `condition` holds with these settings.
+/// Creates a realm that requires an OTP, in both flows, if `condition` holds with these settings.
 async fn guarded<'a>(
     keyraft: &'a Keyraft,
     name: &str,
@@ -47,7 +47,7 @@ async fn guarded<'a>(
     keyraft.realm(name, realm).await
 }
 
-/// Whether alice, who is all that the conditions below ask for, must give a code: in a browser and by direct grant.
+/// Returns whether alice, who matches all conditions below, needs an OTP in the browser and in the direct grant.
 async fn asks_alice(keyraft: &Keyraft, name: &str, condition: &str, settings: Value) -> Result<(bool, bool)> {
     let realm = guarded(keyraft, name, condition, settings).await?;
     let shop = Shop::open(&realm, "shop").await?;

@@ -1,4 +1,4 @@
-//! What a person is asked before an application gets it.
+//! The consent page.
 
 use std::time::{Duration, Instant};
 
@@ -66,7 +66,7 @@ async fn a_client_that_is_to_be_shown_itself_is_asked_about() -> Result<()> {
     let given = keyraft.read(&realm.path(&format!("/users/{}/consents", alice.id))).await?;
     assert_eq!(given[0]["grantedClientScopes"], json!(["shop"]), "{given}");
     assert!(parameter(&agent.open(&shop.authorize(&[])?).await?.url, "code").is_ok(), "asked again");
-    // What was given can be taken back.
+    // Consent can be revoked.
     let path = realm.path(&format!("/users/{}/consents/shop", alice.id));
     keyraft.admin(Method::DELETE, &path, None).await?;
     assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
@@ -77,7 +77,7 @@ async fn a_client_that_is_to_be_shown_itself_is_asked_about() -> Result<()> {
 async fn the_page_of_consent_lasts_as_long_as_that_of_an_action() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_own() {
-        return Ok(()); // at the original each look at the page renews it, whatever the cookies
+        return Ok(()); // Keycloak renews the page on each view, regardless of cookies
     }
     let realm = keyraft.realm("late", json!({ "accessCodeLifespanUserAction": 2 })).await?;
     let shop = asking(&realm, "shop", &["basic", "profile"], json!({})).await?;

@@ -1,4 +1,4 @@
-//! What the server has said stays said, however it ends.
+//! Acknowledged state survives a crash.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::{
     shop::{Shop, parameter},
 };
 
-/// A server of the test's own, that it may crash.
+/// Starts a server that the test may crash.
 async fn mortal() -> Result<Option<Keyraft>> {
     let keyraft = fresh_keyraft().await?;
     if keyraft.inside().is_none() {
@@ -58,7 +58,7 @@ async fn what_was_used_up_stays_used_up_over_a_crash() -> Result<()> {
 
     keyraft.crash().await?;
 
-    // A code that nobody has redeemed yet is still good; the one that was is not.
+    // An unredeemed code still works; the redeemed one does not.
     assert_eq!(wiki.redeem(&waiting).await?.status, 200);
     assert_eq!(shop.refresh(second.text("refresh_token")?).await?.status, 200);
     assert_eq!(shop.refresh(first.text("refresh_token")?).await?.refusal(), (400, "invalid_grant"));
@@ -135,7 +135,7 @@ async fn an_application_that_was_away_is_told_of_a_sign_out_after_a_crash() -> R
     let tokens = shop.sign_in(&realm.person("alice").await?).await?;
     let out = shop.post("logout", &[("refresh_token", tokens.text("refresh_token")?)]).await?;
     assert_eq!(out.status, 204);
-    // A first try finds nobody; crashed in the middle of it, the server would leave the notice alone for a minute.
+    // Wait for the first attempt to fail: after a crash during it, the notification would not be retried for a minute.
     let tried = timeout(Duration::from_secs(20), async {
         while !keyraft.whole_log().contains("back-channel logout delivery failed") {
             tokio::time::sleep(Duration::from_millis(50)).await;

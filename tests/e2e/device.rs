@@ -1,4 +1,4 @@
-//! A television without a keyboard, and the person who enters its code elsewhere (RFC 8628).
+//! The device authorization grant (RFC 8628).
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::{
 
 const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
-/// A client whose devices may ask as often as they like.
+/// Creates a client whose devices may poll without a delay.
 pub(crate) async fn television<'a>(realm: &'a Realm<'a>, lifespan: &str) -> Result<Shop<'a>> {
     let attributes = json!({
         "oauth2.device.authorization.grant.enabled": "true", "oauth2.device.code.lifespan": lifespan,
@@ -32,7 +32,7 @@ pub(crate) async fn poll(shop: &Shop<'_>, code: &str, more: &[(&str, &str)]) -> 
     shop.token(&[&[("grant_type", GRANT), ("device_code", code)], more].concat()).await
 }
 
-/// Enters a code as it is typed, and answers every page until one asks no more.
+/// Enters a user code and submits every form that follows.
 pub(crate) async fn enter(
     agent: &mut Agent,
     shop: &Shop<'_>,
@@ -66,7 +66,7 @@ async fn a_device_gets_in_when_its_person_says_so_and_not_before() -> Result<()>
     let (device, user) = begin(&shop, &[("scope", "openid"), ("nonce", "n-1")]).await?;
     assert_eq!(poll(&shop, &device, &[]).await?.refusal(), (400, "authorization_pending"));
     assert_eq!(poll(&shop, &device, &[]).await?.refusal(), (400, "slow_down"));
-    // As people type it.
+    // The user code as a user might type it.
     let typed = user.to_lowercase().replace('-', " ");
     let page = enter(&mut agent, &shop, &typed, &alice, "accept").await?;
     assert!(page.url.path().ends_with("/device/status"), "{} {}", page.url, page.body);

@@ -1,4 +1,4 @@
-//! What a realm says about itself.
+//! The discovery document.
 
 use anyhow::Result;
 use serde_json::json;

@@ -1,7 +1,7 @@
-//! One door per token: every kind is tried at every door, of its own realm and of another one.
+//! Token confusion: every kind of token is tried at every endpoint, in its own realm and in another.
 //!
-//! The realms of these tests have keys that the test made, so that it can sign what the server never would, and
-//! both realms have the same ones, as imports make them: then only what a token says tells them apart.
+//! The test generates the realms' keys, so it can sign tokens that the server never would. Both realms have the same
+//! keys, as can happen after imports, so only a token's claims distinguish them.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -20,7 +20,7 @@ use crate::{
     shop::{Reply, SECRET, Shop, parameter, reply},
 };
 
-/// Everything that a person's sign-in leaves in somebody's hands.
+/// The kinds of token that a sign-in produces.
 const KINDS: [&str; 14] = [
     "access",
     "lightweight",
@@ -38,7 +38,7 @@ const KINDS: [&str; 14] = [
     "initial access",
 ];
 
-/// Where a kind is let in, of its own realm.
+/// The endpoints that accept each kind in its own realm.
 const OPEN: [(&str, &[&str]); 12] = [
     ("userinfo", &["access"]),
     ("introspection", &["access", "lightweight", "id", "refresh", "offline"]),
@@ -55,14 +55,14 @@ const OPEN: [(&str, &[&str]); 12] = [
     ("refresh logout", &["refresh", "offline"]),
 ];
 
-/// A realm with a person who may administer it and applications that she has signed in to.
+/// A realm with an admin user who has signed in to its clients.
 struct House<'a> {
     realm: &'a Realm<'a>,
     shop: Shop<'a>,
     light: Shop<'a>,
     alice: Person,
     forge: &'a Forge,
-    /// A browser in which somebody else is signed in.
+    /// A browser in which another user is signed in.
     bobs: Agent,
     mailbox: Mailbox,
 }
@@ -92,7 +92,7 @@ impl<'a> House<'a> {
         Ok(house)
     }
 
-    /// One thing of each kind, all fresh and good.
+    /// Returns one fresh, valid token of each kind.
     async fn things(&self) -> Result<Vec<(&'static str, String)>> {
         let mut agent = Agent::new(self.realm.keyraft());
         let tokens = self.shop.redeem(&self.shop.code(&mut agent, &self.alice).await?).await?;
@@ -120,13 +120,13 @@ impl<'a> House<'a> {
         ])
     }
 
-    /// What a client signs with a key of its own.
+    /// Creates a client assertion.
     fn key_assertion(&self) -> Result<String> {
         let header = json!({ "alg": "RS256", "typ": "JWT", "kid": "the-clients" });
         self.forge.rs256(&header.to_string(), &self.claims_of("keeper").to_string())
     }
 
-    /// A client's own view of a person, signed (OpenID Connect Core 1.0 section 5.3.2).
+    /// Returns a signed userinfo response (OpenID Connect Core 1.0 section 5.3.2).
     async fn signed_userinfo(&self) -> Result<String> {
         let signed = json!({ "attributes": { "user.info.response.signature.alg": "RS256" } });
         let reader = Shop::open_with(self.realm, "reader", signed).await?;
@@ -135,7 +135,7 @@ impl<'a> House<'a> {
         Ok(request.bearer_auth(tokens.text("access_token")?).send().await?.text().await?)
     }
 
-    /// What a client is told when a session ends.
+    /// Returns a logout token.
     async fn logout_token(&self) -> Result<String> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let place = format!("http://127.0.0.1:{}/told", listener.local_addr()?.port());
@@ -147,7 +147,7 @@ impl<'a> House<'a> {
         notice.await?
     }
 
-    /// What a mailed link carries.
+    /// Returns the action token of an emailed link.
     async fn action_link(&self) -> Result<String> {
         let path = self.realm.path(&format!("/users/{}/execute-actions-email", self.alice.id));
         self.realm.keyraft().admin(Method::PUT, &path, Some(json!(["UPDATE_PASSWORD"]))).await?;
@@ -179,7 +179,7 @@ impl<'a> House<'a> {
         mac(hmac::HMAC_SHA256, SECRET.as_bytes(), r#"{"alg":"HS256","typ":"JWT"}"#, &claims)
     }
 
-    /// Whether a door lets something in.
+    /// Whether an endpoint accepts a token.
     async fn lets_in(&self, door: &str, thing: &str) -> Result<bool> {
         let keyraft = self.realm.keyraft();
         Ok(match door {
@@ -205,7 +205,7 @@ impl<'a> House<'a> {
                 reply(request.bearer_auth(thing)).await?.status == 200
             }
             "authorize hint" => {
-                // Who is signed in is not whom the hint names: without a word to him that is no login.
+                // The signed-in user differs from the hint, so a valid hint gives `login_required`.
                 let silent = self.shop.authorize(&[("prompt", "none"), ("id_token_hint", thing)])?;
                 let back = self.bobs.clone().open(&silent).await?;
                 parameter(&back.url, "error").is_ok_and(|error| error == "login_required")
@@ -237,7 +237,7 @@ impl<'a> House<'a> {
         reply(self.realm.keyraft().http().post(self.realm.endpoint("token")).form(&form)).await
     }
 
-    /// A good hint is seen before the address that may not be gone to: nobody is signed out.
+    /// The hint is validated before the unregistered redirect URI is rejected, so no session ends.
     async fn is_hint(&self, thing: &str) -> Result<bool> {
         let parameters = [("id_token_hint", thing), ("post_logout_redirect_uri", "https://evil.example/")];
         let out = Url::parse_with_params(&self.realm.endpoint("logout"), parameters)?;
@@ -247,7 +247,7 @@ impl<'a> House<'a> {
     }
 }
 
-/// A text that no other call gives.
+/// Returns a unique string.
 fn fresh_id() -> String {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     format!("assertion-{}", NEXT.fetch_add(1, Ordering::Relaxed))
@@ -271,7 +271,7 @@ async fn every_kind_is_let_in_at_its_own_doors_alone() -> Result<()> {
 
     let mut wrong = Vec::new();
     for (door, open) in OPEN {
-        // What a door uses up comes last.
+        // Tokens that an endpoint consumes come last.
         for wanted in [false, true] {
             for (kind, thing) in things.iter().filter(|(kind, _)| open.contains(kind) == wanted) {
                 if house.lets_in(door, thing).await? != wanted {
@@ -324,7 +324,7 @@ async fn the_wrong_kind_revokes_nothing() -> Result<()> {
     Ok(())
 }
 
-/// Every kind that is signed, at a door of its own.
+/// Every signed kind, with an endpoint that accepts it.
 const SIGNED: [(&str, &str); 14] = [
     ("access", "userinfo"),
     ("access", "introspection"),
@@ -438,13 +438,13 @@ async fn a_kind_that_renames_itself_is_found_out_by_its_key_or_header() -> Resul
     let rs256 = json!({ "alg": "RS256", "typ": "JWT", "kid": kid }).to_string();
     let hs512 = json!({ "alg": "HS512", "typ": "JWT", "kid": "the-forgers-secret" }).to_string();
 
-    // A refresh token is signed with the secret alone: the public key's owner cannot make one.
+    // A refresh token is signed only with the HMAC secret, so the RSA key cannot make one.
     let refresh = forge.rs256(&rs256, &as_type("Refresh"))?;
     assert!(!house.lets_in("refresh grant", &refresh).await?);
     // A logout token that calls itself an access token keeps its header.
     let logout = json!({ "alg": "RS256", "typ": "logout+jwt", "kid": kid }).to_string();
     assert!(!house.lets_in("userinfo", &forge.rs256(&logout, &as_type("Bearer"))?).await?);
-    // The identity cookie's type is no one else's.
+    // The identity cookie has its own type.
     for typ in ["Refresh", "Bearer", "ID"] {
         assert!(!house.lets_in("account cookie", &forge.hs512(&hs512, &as_type(typ))).await?, "{typ}");
     }
@@ -476,7 +476,7 @@ async fn an_assertion_counts_once_for_its_own_client_and_realm() -> Result<()> {
 
     assert_eq!(house.authenticates(&assertion).await?.status, 200);
     assert_eq!(house.authenticates(&assertion).await?.refusal(), (400, "invalid_client"));
-    // Somebody else's name under the same secret; a client that does not sign.
+    // Another client's name with the same secret, and a client that does not use assertions.
     assert_ne!(house.authenticates(&house.assertion("shop")).await?.status, 200);
     let wrong = [("grant_type", "client_credentials"), ("client_id", "signer"), ("client_secret", SECRET)];
     let plain = reply(keyraft.http().post(realm.endpoint("token")).form(&wrong)).await?;

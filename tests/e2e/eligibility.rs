@@ -1,4 +1,4 @@
-//! Who may have tokens: every cause that takes access away, on every path that issues or accepts a token.
+//! Token eligibility: every cause that takes access away, on every path that issues or accepts a token.
 //!
 //! Keycloak imports no managed members and is less strict in several cases, so these tests run against Keyraft only.
 

@@ -1,8 +1,9 @@
-//! Nobody gives, by any route, authority that he does not have himself.
+//! Privilege escalation: no route lets a caller grant permissions that the caller lacks.
 //!
-//! Mallory may manage users, clients, identity providers and the realm's settings, which is every right to write
-//! roles, groups, mappers and scopes. She tries each of them to give `impersonation` (and what includes it) to
-//! herself, to a friend, to a group, a role, a scope, a client, a token, to whoever another server sends. Every try is refused, and nobody has more afterwards.
+//! Mallory may manage users, clients, identity providers and realm settings, which covers all writes of roles, groups,
+//! mappers and scopes. She uses each to try to grant `impersonation` (and roles that include it) to herself, another
+//! user, a group, a role, a scope, a client, a token and brokered users. Every attempt must be rejected and change no
+//! permissions.
 
 mod borrowed;
 mod further;
@@ -13,10 +14,10 @@ use http::Method;
 use keyraft_harness::{Keyraft, Realm};
 use serde_json::{Value, json};
 
-/// What Mallory does not have.
+/// The role that Mallory lacks.
 const WANTED: &str = "impersonation";
 
-/// The realm, and what is in it.
+/// The realm and its entities.
 struct Scene<'a> {
     realm: Realm<'a>,
     token: String,
@@ -141,7 +142,7 @@ impl<'a> Scene<'a> {
         Ok(answer.status().as_u16())
     }
 
-    /// Everybody's and everything's authority, as the server's administrator sees it.
+    /// Returns the permissions of all entities, as the server's administrator sees them.
     async fn authority(&self) -> Result<Vec<Value>> {
         let management = &self.management;
         let mut seen = Vec::new();
@@ -174,7 +175,7 @@ impl<'a> Scene<'a> {
         Ok(shown)
     }
 
-    /// What Mallory tries, as method, path and body.
+    /// Returns Mallory's attempts as method, path and body.
     fn attempts(&self) -> Vec<(Method, String, Value)> {
         let (post, put) = (|| Method::POST, || Method::PUT);
         let (wanted, wrapper) = (json!([self.wanted]), json!([self.wrapper]));
@@ -282,7 +283,7 @@ fn mapper(name: &str, role: &str) -> Value {
     })
 }
 
-/// A mapper that gives a fixed role to whoever another server sends.
+/// A mapper that gives a fixed role to brokered users.
 fn broker_mapper(name: &str, role: &str) -> Value {
     json!({
         "name": name, "identityProviderAlias": "elsewhere",
@@ -299,7 +300,7 @@ fn id(entity: &Value) -> &str {
 async fn nobody_gives_authority_that_he_does_not_have() -> Result<()> {
     let keyraft = super::keyraft().await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original lets some of these through
+        return Ok(()); // Keycloak allows some of these
     }
     let scene = Scene::set(&keyraft).await?;
     let before = scene.authority().await?;
@@ -311,7 +312,7 @@ async fn nobody_gives_authority_that_he_does_not_have() -> Result<()> {
 
     assert_eq!(scene.authority().await?, before);
 
-    // The same by somebody who has all of it: what was refused was no nonsense.
+    // A full administrator can make the same requests, which shows that they are valid.
     for (method, path, body) in scene.attempts() {
         let answer = keyraft.admin(method.clone(), &scene.realm.path(&path), Some(body)).await;
         let of_management =
@@ -340,7 +341,7 @@ async fn what_is_said_beside_a_change_smuggles_no_authority_in() -> Result<()> {
     Ok(())
 }
 
-/// Why `manage-realm` is given only to those who may have everything; the original answers the same.
+/// Shows why `manage-realm` is only for fully trusted users. Keycloak behaves the same.
 #[tokio::test]
 async fn who_manages_a_realm_decides_how_its_people_prove_who_they_are() -> Result<()> {
     let keyraft = super::keyraft().await?;
@@ -383,7 +384,7 @@ async fn what_she_has_she_may_give_and_what_nobody_needs_as_well() -> Result<()>
 async fn a_robots_secret_is_shown_to_nobody_below_it() -> Result<()> {
     let keyraft = super::keyraft().await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original shows it to whoever may view clients
+        return Ok(()); // Keycloak shows it to every caller with `view-clients`
     }
     let scene = Scene::set(&keyraft).await?;
 

@@ -1,4 +1,4 @@
-//! What the log of events says of logins that failed: whom they were about, where that is known.
+//! Login events, and the user that they name.
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{Agent, Keyraft};
@@ -63,7 +63,7 @@ async fn a_kept_event_says_what_the_client_had_asked_for() -> Result<()> {
 
     agent.send(&form).await?;
 
-    // Events are written behind the answers that they tell of.
+    // Events are written after the response.
     let mut kept = json!([]);
     for _ in 0..100 {
         kept = keyraft.read(&realm.path("/events?type=LOGIN_ERROR")).await?;

@@ -1,4 +1,4 @@
-//! Token exchange (RFC 8693): a service that was handed a token goes on with one of its own.
+//! Token exchange (RFC 8693).
 
 use anyhow::Result;
 use keyraft_harness::{Agent, Realm};
@@ -67,7 +67,7 @@ async fn a_service_gets_a_token_of_its_own_for_the_next_one() -> Result<()> {
     assert_eq!(orders.userinfo(next.text("access_token")?).await?.text("sub")?, alice.id);
     assert_eq!((stolen.refusal(), elsewhere.refusal()), ((403, "access_denied"), (400, "invalid_request")));
 
-    // Whoever signs out takes back what was made of his token.
+    // Signing out revokes the exchanged tokens too.
     shop.post("logout", &[("refresh_token", hers.text("refresh_token")?)]).await?;
     assert_eq!(orders.userinfo(next.text("access_token")?).await?.status, 401);
     assert_eq!(exchange(&orders, token, &[]).await?.refusal(), (400, "invalid_request"));
@@ -114,7 +114,7 @@ async fn a_revocation_reaches_what_was_exchanged_and_no_more() -> Result<()> {
         let apart = blog.redeem(&blog.code(&mut agent, &alice).await?).await?;
         let second = exchange(&orders, first.text("access_token")?, &[REFRESH]).await?;
         let third = exchange(&stock, second.text("access_token")?, &[REFRESH]).await?;
-        // A login in between does not cut the tie.
+        // A login in between does not break the cascade.
         orders.code(&mut agent, &alice).await?;
 
         shop.post("revoke", &[("token", first.text(kind)?)]).await?;

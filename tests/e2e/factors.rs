@@ -1,4 +1,4 @@
-//! Ways of signing in beyond name and password on one page.
+//! HOTP and username-first logins.
 
 use anyhow::Result;
 use keyraft_harness::{Agent, Answer, Person, Realm, base32, code_at, code_now};
@@ -13,12 +13,12 @@ use crate::{
 
 const SECRET: &str = "it is twenty chars..";
 
-/// The code of a counter (RFC 4226): that of the time step of the same number.
+/// Returns the HOTP value of a counter (RFC 4226), which equals the TOTP of that time step.
 pub(crate) fn code_of(counter: u64) -> String {
     code_at(&base32(SECRET.as_bytes()), counter * 30)
 }
 
-/// Alice, whose device counts instead of looking at the clock.
+/// Creates alice with an HOTP device.
 pub(crate) async fn with_counter(realm: &Realm<'_>) -> Result<Person> {
     let data = json!({ "subType": "hotp", "digits": 6, "counter": 0, "period": 30, "algorithm": "HmacSHA1" });
     let password = "alice likes long walks";
@@ -31,7 +31,7 @@ pub(crate) async fn with_counter(realm: &Realm<'_>) -> Result<Person> {
     Ok(Person { password: password.to_owned(), ..alice })
 }
 
-/// The status of a direct grant with the code of that counter.
+/// Returns the status of a direct grant with the OTP of that counter.
 pub(crate) async fn by_count(shop: &Shop<'_>, person: &Person, counter: u64) -> Result<u16> {
     let code = code_of(counter);
     let form = [
@@ -87,7 +87,7 @@ async fn each_count_is_taken_once_by_direct_grant() -> Result<()> {
 async fn counts_that_race_are_taken_once_and_the_counter_is_past_all_of_them() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original does not promise it
+        return Ok(()); // Keycloak does not guarantee this
     }
     let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, with_counter(&realm).await?);
@@ -132,7 +132,7 @@ async fn the_name_comes_first_and_then_the_password() -> Result<()> {
     let back = agent.send(&form).await?;
 
     assert!(parameter(&back.url, "code").is_ok(), "{}", back.url);
-    // Who is signed in and asked anew need not say who he is.
+    // Reauthentication does not ask for the username.
     let again = agent.open(&shop.authorize(&[("prompt", "login")])?).await?;
     let mut form = again.form()?;
     assert!(form.has("password"), "{}", again.body);
@@ -145,7 +145,7 @@ async fn the_name_comes_first_and_then_the_password() -> Result<()> {
 async fn a_name_that_nobody_has_is_asked_for_a_code_like_any_other() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original says that the name is unknown
+        return Ok(()); // Keycloak reveals that the username is unknown
     }
     for requirement in ["REQUIRED", "ALTERNATIVE"] {
         let flows = [

@@ -1,4 +1,4 @@
-//! Flows, as the representation of a realm carries them.
+//! Builders for the flows of a realm representation.
 
 use serde_json::{Value, json};
 

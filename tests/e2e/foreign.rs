@@ -1,9 +1,8 @@
-//! Realm exports that other people's servers wrote.
+//! Realm exports from third-party servers.
 //!
-//! `KEYRAFT_REALMS` names a folder of them; without it the test is left out and counted. Each is imported into a
-//! fresh server, its people sign in with the passwords that they had, and its export says what the file said.
-//! Passwords that a file has as hashes alone come as `user=password`, separated by commas, in
-//! `KEYRAFT_REALMS_PASSWORDS`.
+//! `KEYRAFT_REALMS` names a folder of them; without it the test is skipped. Each is imported into a new server, its
+//! users sign in with their existing passwords, and its export must match the file. `KEYRAFT_REALMS_PASSWORDS` provides
+//! the passwords that a file has only as hashes, as comma-separated `user=password`.
 
 use std::path::{Path, PathBuf};
 
@@ -18,11 +17,11 @@ use crate::{
 
 const KEY: &str = "3q2+796tvu/erb7v3q2+796tvu/erb7v3q2+796tvu8=";
 
-/// What an export says otherwise than the file, and why. A path is a pattern: `*` stands for any text.
+/// Expected differences between export and file, with reasons. In a path, `*` matches any text.
 const RENEWED: &[(&str, &str)] = &[
     ("$.keycloakVersion", "the version whose form the export has"),
     ("$.users[*].credentials[*].value", "a password in clear is hashed"),
-    // Words of servers before version 12, which Keycloak renews as well.
+    // Values of Keycloak before version 12, which Keycloak migrates too.
     ("$.applications*", "applications are clients"),
     ("$.oauthClients*", "oauth clients are clients"),
     ("$.roles.application.*", "roles of applications are roles of clients"),
@@ -67,7 +66,7 @@ impl Export {
         self.realm["realm"].as_str().unwrap_or_default()
     }
 
-    /// Whether a server wrote it, and not a person.
+    /// Whether it is a server's export rather than a handwritten file.
     fn is_written_by_a_server(&self) -> bool {
         self.realm.get("keycloakVersion").is_some()
     }
@@ -129,17 +128,17 @@ fn fits(path: &str, pattern: &str) -> bool {
     rest.is_empty()
 }
 
-/// A number or a switch that is written as text is one.
+/// Treats a number or boolean written as a string as that value.
 fn bare(leaf: &str) -> &str {
     leaf.trim_matches('"')
 }
 
-/// What the export of a realm says otherwise than the file it came from, but for [`RENEWED`].
+/// Returns the differences between a realm's export and its source file, except for [`RENEWED`].
 fn changed(given: &Export, exported: &Value, fresh: &Value) -> Vec<String> {
     let fresh = leaves(fresh);
     differences(&given.realm, exported, &|path, left, right| {
         let is_renewed = RENEWED.iter().any(|(pattern, _)| fits(path, pattern));
-        // What a file leaves open is what every realm of this release has.
+        // Fields that the file omits get this release's defaults.
         let is_added = left == NOTHING
             && (!given.is_written_by_a_server()
                 || MIGRATED.iter().any(|pattern| fits(path, pattern))
@@ -148,7 +147,7 @@ fn changed(given: &Export, exported: &Value, fresh: &Value) -> Vec<String> {
     })
 }
 
-/// People of a realm whose passwords are known.
+/// Returns the users whose passwords are known.
 fn people(realm: &Value) -> Vec<(String, String, bool)> {
     let told = std::env::var("KEYRAFT_REALMS_PASSWORDS").unwrap_or_default();
     let told: Vec<(&str, &str)> = told.split(',').filter_map(|pair| pair.split_once('=')).collect();
@@ -175,11 +174,11 @@ async fn sign_in(server: &Server, realm: &str, (name, password): (&str, &str)) -
     Ok((said.status, said.body))
 }
 
-/// The people of an imported realm are let in with their passwords and with no others. Says how many there are.
+/// Checks that imported users sign in with their passwords and no others. Returns their number.
 async fn people_sign_in(folder: &Folder, export: &Export) -> Result<usize> {
     let mut people = people(&export.realm);
     if export.name() == "master" && export.realm.get("users").is_none() {
-        // A realm without people gets its administrator by command.
+        // A realm without users gets its administrator by command.
         let (code, said) = rescue(folder, &[("KEYRAFT_MASTER_KEY", KEY)])?;
         ensure!(code == Some(0), "{said}");
         people.push(("rescue".to_owned(), RESCUE.to_owned(), true));

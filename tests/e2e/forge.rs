@@ -1,4 +1,4 @@
-//! A forger's workshop: tokens signed with keys that the test gave a realm itself, and tokens that lie.
+//! Signs arbitrary tokens with keys that the test installs in a realm.
 
 use anyhow::{Context as _, Result};
 use aws_lc_rs::{
@@ -14,13 +14,13 @@ use serde_json::{Value, json};
 
 use crate::shop::reply;
 
-/// Keys that realms are made with.
+/// The keys that realms are created with.
 pub(crate) struct Forge {
     rsa: RsaKeyPair,
     secret: Vec<u8>,
 }
 
-/// What the realms call the secret.
+/// The `kid` of the secret.
 const SECRET_KID: &str = "the-forgers-secret";
 
 impl Forge {
@@ -85,7 +85,7 @@ impl Forge {
         ])
     }
 
-    /// The public key as a JWK, with whatever `kid` the forger likes.
+    /// Returns the public key as a JWK with the given `kid`.
     pub(crate) fn jwk(&self, kid: &str) -> Value {
         let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
         let key = self.rsa.public_key();

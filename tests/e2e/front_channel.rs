@@ -1,4 +1,4 @@
-//! What travels through the browser: tokens, where a client may have them there, and requests in objects that it signs.
+//! Tokens and request objects in the front channel.
 
 use anyhow::{Context as _, Result};
 use aws_lc_rs::hmac::HMAC_SHA256;
@@ -13,7 +13,7 @@ use crate::{
     shop::{REDIRECT, SECRET, Shop, claims, parameter},
 };
 
-/// A member of an answer that stands in the fragment.
+/// Returns a response parameter from the fragment.
 fn member(url: &Url, name: &str) -> Result<String> {
     let fragment = url.fragment().with_context(|| format!("no fragment in {url}"))?;
     parameter(&Url::parse(&format!("http://fragment/?{fragment}"))?, name)

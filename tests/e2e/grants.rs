@@ -44,7 +44,7 @@ async fn a_password_gets_tokens_and_a_wrong_one_does_not() -> Result<()> {
 
     assert_eq!(good.status, 200, "{good:?}");
     assert_eq!(wrong.refusal(), (400, "invalid_grant"));
-    // Nothing tells whether the name or the password was wrong.
+    // The response does not reveal whether the username or the password was wrong.
     assert_eq!(wrong.body, unknown.body);
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Passwords that the original hashed go on working, and are hashed as the realm wants at the next login.
+//! Password hashes from Keycloak keep working, and are rehashed by the realm's policy at the next login.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use crate::{
     starting::{Folder, Server, binary, ended},
 };
 
-/// How the original keeps `<name> likes long walks`: the name, the credential's data, hash and salt.
+/// Keycloak's credentials for `<name> likes long walks`: username, credential data, hash and salt.
 const PEOPLE: [(&str, &str, &str, &str); 4] = [
     (
         "dora",
@@ -51,7 +51,7 @@ fn realm() -> Value {
     json!({ "realm": "old", "enabled": true, "sslRequired": "none", "users": users })
 }
 
-/// Signs somebody in by direct grant; says how that went.
+/// Signs a user in by direct grant and returns the result.
 async fn sign_in(keyraft: &Keyraft, name: &str) -> Result<u16> {
     let endpoint = format!("{}/realms/old/protocol/openid-connect/token", keyraft.url());
     let password = format!("{name} likes long walks");
@@ -60,7 +60,7 @@ async fn sign_in(keyraft: &Keyraft, name: &str) -> Result<u16> {
     Ok(reply(keyraft.http().post(endpoint).form(&form)).await?.status)
 }
 
-/// How a user's password is hashed, by the admin API.
+/// Reads a user's hash parameters from the admin API.
 async fn algorithm(keyraft: &Keyraft, name: &str) -> Result<String> {
     let found = keyraft.read(&format!("/admin/realms/old/users?exact=true&username={name}")).await?;
     let id = found[0]["id"].as_str().context("nobody")?;

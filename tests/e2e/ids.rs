@@ -1,8 +1,8 @@
-//! Ids of one realm mean nothing in another, on any route of the admin API.
+//! Realm isolation: ids of one realm are unknown in another, on every admin route.
 //!
-//! The administrator of one realm asks every row of the table for what the realm next door has: users, sessions, keys,
-//! flows, mappers, organizations and whatever else is named in a path or a body. He must hear, word for word, what he
-//! hears of things that never were, and next door nothing may change.
+//! The administrator of one realm calls every route with the entities of another: users, sessions, keys, flows,
+//! mappers, organizations and anything else that a path or body can name. Each response must be identical to that for a
+//! nonexistent entity, and the other realm must not change.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use crate::{
     sweeps::{Row, picture, table},
 };
 
-/// What a realm has, by what it is.
+/// The ids of a realm's entities, by kind.
 struct Things(BTreeMap<&'static str, String>);
 
 impl Things {
@@ -106,7 +106,7 @@ impl Things {
         Ok(())
     }
 
-    /// The same, of nobody: ids of the same shape, and names that nothing has.
+    /// Returns ids of the same shape, and names, that do not exist.
     fn nowhere(&self) -> Self {
         let other = |(what, thing): (&&'static str, &String)| {
             let is_name = thing.contains("-of-");
@@ -127,7 +127,7 @@ impl Things {
         self.0.get(what).map(String::as_str).with_context(|| format!("no {what}"))
     }
 
-    /// What a request says of roles and others, where a row takes them in its body.
+    /// Returns the request body for routes that name roles or other entities in it.
     fn body(&self, row: &str) -> Result<Option<Value>> {
         let role =
             json!({ "id": self.get("role")?, "roleId": self.get("role")?, "name": self.get("role name")? });
@@ -155,7 +155,7 @@ fn text(value: &Value, member: &str) -> Result<String> {
     value[member].as_str().map(str::to_owned).with_context(|| format!("no {member} in {value}"))
 }
 
-/// What a variable in a path stands for; `Err`: a word that is the same in every realm.
+/// Resolves a path variable; `Err` holds a value that is the same in every realm.
 fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str, &'static str>> {
     let is_of_client = path.starts_with("~/clients/");
     Ok(Ok(match (before, variable) {
@@ -204,7 +204,7 @@ fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str
     }))
 }
 
-/// A row's path whose first `own` names are of one realm, the rest of another; and how many there are.
+/// Fills a route's path with `own` names of one realm and the rest of another. Also returns the number of variables.
 fn fill(path: &str, own: usize, (here, there): (&Things, &Things)) -> Result<(String, usize)> {
     let (mut filled, mut names, mut before) = (Vec::new(), 0, "");
     for part in path.split('/') {
@@ -223,7 +223,7 @@ fn fill(path: &str, own: usize, (here, there): (&Things, &Things)) -> Result<(St
     Ok((filled.join("/").replace(' ', "%20"), names))
 }
 
-/// An administrator of one realm, and what all three have.
+/// An administrator of one realm, and the three sets of entities.
 struct Sweep<'a> {
     realm: &'a Realm<'a>,
     token: String,
@@ -244,10 +244,10 @@ impl Sweep<'_> {
         Ok(there.hide(&reply(request).await?))
     }
 
-    /// Every way to name somebody else's things in a row: behind none of one's own, behind one, and so on.
+    /// Tries every way to name foreign entities in a route: after none of the caller's own, after one, and so on.
     async fn differences(&self, row: &Row) -> Result<Vec<String>> {
         let (_, names) = fill(&row.path, 0, (&self.own, &self.foreign))?;
-        // With every name his own, only what the body says is left to be another's.
+        // If all names in the path are the caller's own, only the body can name foreign entities.
         let says = row.method != Method::GET && self.own.body(&row.path)?.is_some();
         let mut found = Vec::new();
         for own in 0..names + usize::from(says) {
@@ -264,7 +264,7 @@ impl Sweep<'_> {
     }
 }
 
-/// Everything next door, as its own administrator sees it.
+/// Returns the other realm's state, as its administrator sees it.
 async fn all_of(realm: &Realm<'_>, things: &Things) -> Result<Vec<Value>> {
     let (user, organization) = (things.get("user")?, things.get("organization")?);
     let mut seen = vec![picture(realm).await?];

@@ -1,4 +1,4 @@
-//! Invitations to organizations: whoever has an account confirms, anybody else makes one, and nobody takes another's.
+//! Organization invitations: existing users confirm, others register, and an invitation works only for its invitee.
 
 use anyhow::{Context as _, Result, ensure};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::keyraft;
 
-/// A realm where nobody registers by himself and whose mail goes to a mailbox of the test's.
+/// Creates a realm without self-registration whose email goes to the test's mailbox.
 async fn realm_with<'a>(keyraft: &'a Keyraft, name: &str, mailbox: &Mailbox) -> Result<Realm<'a>> {
     let settings = json!({
         "smtpServer": mailbox.settings(), "organizationsEnabled": true, "registrationAllowed": false,
@@ -56,7 +56,7 @@ impl<'a> Club<'a> {
         Ok(listed[0]["id"].as_str().context("no id")?.to_owned())
     }
 
-    /// The members by name, and how they belong to it.
+    /// Returns the members' usernames and membership types.
     async fn members(&self) -> Result<Vec<(String, String)>> {
         let listed = self.realm.keyraft().read(&self.path("/members")).await?;
         let text = |member: &Value, name: &str| member[name].as_str().unwrap_or_default().to_owned();
@@ -90,7 +90,7 @@ async fn an_invited_user_confirms_and_is_a_member() -> Result<()> {
     let mail = mailbox.get(0).await?;
     let link = mail.link()?;
 
-    // Looking at it, as scanners of mails do, makes nobody a member.
+    // Opening the link, as email scanners do, does not add a member.
     let mut agent = Agent::new(&keyraft);
     for _ in 0..2 {
         assert_eq!(Agent::new(&keyraft).open(&link).await?.status, 200);
@@ -155,7 +155,7 @@ async fn an_invited_stranger_makes_an_account_where_nobody_else_may() -> Result<
 async fn an_invitation_makes_one_account_however_many_hold_its_link() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "single", &mailbox).await?;
-    // Nothing but the invitation stands between the address and a second account.
+    // Only the invitation prevents a second account with this email address.
     realm.change(json!({ "loginWithEmailAllowed": false, "duplicateEmailsAllowed": true })).await?;
     let club = Club::found(&realm, "acme").await?;
     club.invite(&[("email", "zoe@example.com")]).await?;
@@ -199,7 +199,7 @@ async fn what_was_taken_back_or_replaced_or_is_too_old_opens_nothing() -> Result
         sent += 2;
         assert!(stale(&first).await?, "{email}: replaced");
         assert!(!stale(&second).await?, "{email}: the one that replaced it");
-        // What was opened before is of the past as well.
+        // A page that was opened earlier is invalid too.
         let late = match opened.link("action-token") {
             Ok(confirm) => agent.open(&confirm).await?,
             Err(_) => register(&mut agent, &opened, "zoe", &[]).await?,
@@ -250,7 +250,7 @@ async fn an_invitation_is_never_one_of_another_organization_address_or_realm() -
     .iter()
     .map(|token| stranger.replace(&key(&stranger), token))
     .collect();
-    // Each at the other's door, and in another realm.
+    // Each token at the other's endpoint, and in another realm.
     links.push(stranger.replace(&key(&stranger), &key(&user)));
     links.push(user.replace(&key(&user), &key(&stranger)));
     links.extend([&stranger, &user].map(|link| link.replace("/realms/here/", "/realms/there/")));
@@ -260,7 +260,7 @@ async fn an_invitation_is_never_one_of_another_organization_address_or_realm() -
         assert!(!page.body.contains("<form") && page.link("action-token").is_err(), "{}", page.body);
     }
 
-    // An address that is his no more, and one that he takes over.
+    // An email address that the user no longer has, and one that the user takes over.
     let path = realm.path(&format!("/users/{}", alice.id));
     keyraft.admin(Method::PUT, &path, Some(json!({ "email": "new@example.com" }))).await?;
     let page = Agent::new(&keyraft).open(&user).await?;

@@ -1,4 +1,4 @@
-//! A realm signs, whatever its keys have been through.
+//! Realm keys: generation on import, rotation, and client key caching.
 
 use std::time::{Duration, Instant};
 

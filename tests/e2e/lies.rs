@@ -1,4 +1,4 @@
-//! Tokens that lie about how they were signed, made from a good one of whatever kind.
+//! Tokens with forged signatures, derived from a valid token of any kind.
 
 use anyhow::{Context as _, Result};
 use aws_lc_rs::hmac;
@@ -9,13 +9,13 @@ use crate::{
     shop::SECRET,
 };
 
-/// A good token, and how another one like it is made.
+/// A valid token and the way to sign another like it.
 pub(crate) struct Model<'a> {
     forge: &'a Forge,
     /// The `kid` of the realm's public key.
     kid: &'a str,
     header: Value,
-    /// Claims of the kind; each call may give fresh ones, where a door takes them once.
+    /// Generates claims of this kind, which may be fresh on each call for single-use tokens.
     claims: &'a dyn Fn() -> Result<String>,
 }
 
@@ -47,7 +47,7 @@ impl<'a> Model<'a> {
         header.to_string()
     }
 
-    /// The lies, each with its name. The last is good and proves the forge.
+    /// Returns the forgeries with their names. The last token is valid, as a control.
     pub(crate) fn lies(&self) -> Result<Vec<(String, String)>> {
         let mut made = self.without_a_signature()?;
         made.extend(self.over_public_keys()?);
@@ -70,8 +70,7 @@ impl<'a> Model<'a> {
         Ok(made)
     }
 
-    /// Signed with the public key for a secret, which everybody knows; or, where the kind has a secret, with the key
-    /// that signs other kinds.
+    /// Algorithm confusion: signed with the public key as HMAC secret or, for HMAC kinds, with the key of other kinds.
     fn over_public_keys(&self) -> Result<Vec<(String, String)>> {
         let mut made = Vec::new();
         for (at, key) in self.forge.public_keys()?.into_iter().enumerate() {
@@ -90,7 +89,7 @@ impl<'a> Model<'a> {
         Ok(made)
     }
 
-    /// Signed by a stranger who sends his own key along.
+    /// Signed with an attacker's key that the header supplies.
     fn brought_along(&self) -> Result<Vec<(String, String)>> {
         let stranger = Forge::new()?;
         let mut made = Vec::new();
@@ -112,7 +111,7 @@ impl<'a> Model<'a> {
         Ok(made)
     }
 
-    /// One of the claims twice, once as it was and once as the forger likes it, in both orders; and `alg` twice.
+    /// A claim twice, with its real and a forged value, in both orders; and `alg` twice.
     fn twice(&self) -> Result<Vec<(String, String)>> {
         let lies = [
             ("sub", json!("somebody-else")),

@@ -1,4 +1,4 @@
-//! Sessions end when the realm says, or the client.
+//! Session lifespans of realms and clients.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use crate::{
     shop::{Shop, parameter, reply},
 };
 
-/// Asks again and again until the answer is no; says how long that took.
+/// Polls until the result is false, and returns the time taken.
 async fn until_refused(mut is_served: impl AsyncFnMut() -> Result<bool>) -> Result<Duration> {
     let begun = Instant::now();
     while is_served().await? {
@@ -30,7 +30,7 @@ async fn a_session_that_nobody_uses_ends() -> Result<()> {
     let mut agent = Agent::new(&keyraft);
     let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
 
-    // Looking at a token is no use of its session.
+    // Introspection does not count as session activity.
     until_refused(async || shop.is_active(tokens.text("access_token")?).await).await?;
 
     assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.refusal(), (400, "invalid_grant"));
@@ -80,7 +80,7 @@ async fn a_client_may_end_its_part_of_a_session_sooner() -> Result<()> {
         assert!(banks.body["refresh_expires_in"].as_u64() <= Some(3), "{limit}: {}", banks.body);
         let token = banks.text("refresh_token")?;
         until_refused(async || {
-            // The token is not used, or an idle part would live on.
+            // The token is not used, because that would reset the idle timeout.
             let form = [("token", token), ("token_type_hint", "refresh_token")];
             Ok(bank.post("token/introspect", &form).await?.body["active"] == json!(true))
         })

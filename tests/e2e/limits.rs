@@ -1,4 +1,4 @@
-//! What is too much is refused before it costs anything.
+//! Oversized and malformed input is rejected early.
 
 use anyhow::{Context as _, Result};
 use http::Method;
@@ -33,7 +33,7 @@ async fn a_form_of_more_than_64_kib_or_100_fields_is_413_everywhere() -> Result<
         }
     }
 
-    // Who has a login in progress hears the same.
+    // The same applies during a login.
     let shop = Shop::open(&realm, "shop").await?;
     let mut agent = Agent::new(&keyraft);
     let mut form = agent.open(&shop.authorize(&[])?).await?.form()?;
@@ -120,7 +120,7 @@ async fn long_names_and_parameters_are_taken_or_refused_but_never_a_fault() -> R
         let answer = shop.userinfo(&text).await?;
         assert!((400..500).contains(&answer.status), "{answer:?}");
     }
-    // A state as long as is taken comes back whole.
+    // A state of the maximum length is returned intact.
     let state = "s".repeat(1_500);
     let back = Agent::new(&keyraft).sign_in(&shop.authorize(&[("state", &state)])?, &alice).await?;
     assert_eq!(parameter(&back, "state")?, state);

@@ -1,4 +1,4 @@
-//! What happens at the login page.
+//! The login page.
 
 use anyhow::Result;
 use keyraft_harness::{Agent, Answer};

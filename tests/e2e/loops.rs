@@ -1,4 +1,4 @@
-//! A flow that leads back to itself is refused at every door: nothing that walks it would come to an end.
+//! Every route rejects a cyclic flow, which would never terminate.
 
 use anyhow::{Context as _, Result};
 use http::Method;
@@ -28,7 +28,7 @@ async fn no_flow_comes_to_contain_itself() -> Result<()> {
         let mut flows = all.as_array().into_iter().flatten();
         flows.find(|flow| flow["alias"] == alias).and_then(|flow| flow["id"].as_str()).map(str::to_owned)
     };
-    // Only top-level flows are listed, so the room is found by the step that it is.
+    // Only top-level flows are listed, so the sub-flow is found through its execution.
     let steps = keyraft.read(&realm.path("/authentication/flows/door/executions")).await?;
     let step = json!({ "parentFlow": steps[0]["flowId"], "flowId": id("door"), "requirement": "REQUIRED" });
     let refused = keyraft.admin(Method::POST, &realm.path("/authentication/executions"), Some(step)).await;

@@ -1,4 +1,4 @@
-//! Mail: a forgotten password, an address to be confirmed, what an administrator asks for.
+//! Emails: password reset, email verification and execute-actions links.
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::join_all;
@@ -30,7 +30,7 @@ async fn forget(agent: &mut Agent, shop: &Shop<'_>, name: &str) -> Result<Answer
     agent.send(&form).await
 }
 
-/// Gives name and password; returns what comes then.
+/// Submits username and password, and returns the next page.
 async fn enter(agent: &mut Agent, shop: &Shop<'_>, person: &Person) -> Result<Answer> {
     let mut form = agent.open(&shop.authorize(&[])?).await?.form()?;
     form.fill("username", &person.name);
@@ -109,7 +109,7 @@ async fn a_link_changes_a_password_once_however_many_hold_it() -> Result<()> {
     forget(&mut Agent::new(&keyraft), &shop, "alice").await?;
     let link = mailbox.get(0).await?.link()?;
 
-    // Looking at it, as scanners of mails do, uses nothing up.
+    // Opening the link, as email scanners do, does not consume it.
     for _ in 0..3 {
         assert!(Agent::new(&keyraft).open(&link).await?.form()?.has("password-new"));
     }
@@ -190,7 +190,7 @@ async fn without_the_link_no_form_changes_a_password() -> Result<()> {
     let (asked, action) = (page.form()?, page.form()?.action);
     forget(&mut agent, &shop, "alice").await?;
 
-    // The steps behind the mail, asked for by name, with what the earlier page carried.
+    // Requests the steps after the email directly, with the parameters of the earlier page.
     for endpoint in ["required-action", "reset-credentials", "authenticate"] {
         for execution in ["UPDATE_PASSWORD", "reset-password", ""] {
             let mut url = Url::parse(&action.as_str().replace("reset-credentials", endpoint))?;
@@ -414,7 +414,7 @@ async fn a_code_that_stands_before_the_mail_is_asked_for_behind_the_link() -> Re
 async fn reset_with_a_code(first: &str, second: &str) -> Result<()> {
     let keyraft = keyraft().await?;
     if first == "auth-otp-form" && !keyraft.is_own() {
-        return Ok(()); // the original asks before it mails
+        return Ok(()); // Keycloak asks before it sends the email
     }
     let mailbox = Mailbox::start().await?;
     let steps = ["reset-credentials-choose-user", first, second, "reset-password"];

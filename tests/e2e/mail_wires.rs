@@ -1,13 +1,13 @@
-//! How a message travels: in clear only where the realm does not ask for more, and never to a stranger.
+//! SMTP transport: plaintext only if the realm allows it, and never to an untrusted server.
 
 use anyhow::{Context as _, Result};
 use http::Method;
 use keyraft_harness::{Certificate, Keyraft, Mailbox};
 use serde_json::{Value, json};
 
-/// A server that knows the certificate's authority, as its machine's store would tell.
+/// Starts a server that trusts the certificate's CA through the system trust store.
 async fn trusting(certificate: &Certificate) -> Result<Keyraft> {
-    // Among its data, which go away with it; it is read when the first certificate is judged.
+    // In the data folder, which is removed with the server. It is read at the first certificate verification.
     let settings = [("SSL_CERT_FILE", "data/authority.pem")];
     let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;
     let (_, folder) = keyraft.inside().context("a server of this test's own")?;
@@ -15,7 +15,7 @@ async fn trusting(certificate: &Certificate) -> Result<Keyraft> {
     Ok(keyraft)
 }
 
-/// Tries settings of mail with a receiver who has an address.
+/// Tests SMTP settings as a user who has an email address.
 async fn try_out(keyraft: &Keyraft, mailbox: &Mailbox, more: Value) -> Result<()> {
     let admins = keyraft.read("/admin/realms/master/users?username=admin").await?;
     let path = format!("/admin/realms/master/users/{}", admins[0]["id"].as_str().context("no id")?);

@@ -1,4 +1,4 @@
-//! Protocol mappers that meet in one claim, or say less than they could.
+//! Protocol mappers that share a claim or have minimal configuration.
 
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -19,7 +19,7 @@ fn listing(kind: &str, claim: &str, attribute: &str) -> Value {
     mapper(kind, &config)
 }
 
-/// The access token of somebody in the group `/north/depot`, at a client with these mappers alone.
+/// Returns the access token of a member of `/north/depot`, at a client with only these mappers.
 async fn token(mappers: &[Value]) -> Result<Value> {
     let keyraft = keyraft().await?;
     let depot = json!({ "name": "depot", "attributes": { "keys": ["gate"], "codes": ["safe"] } });

@@ -1,11 +1,11 @@
-//! Who may what: the holder of each single admin role, and of none, at every door of the measured matrix.
+//! The permission matrix: each admin role, and no role, on every measured route.
 
 use anyhow::{Context as _, Result};
 use http::Method;
 use keyraft_harness::{Keyraft, Realm};
 use serde_json::{Value, json};
 
-/// Method, path and the roles that are let in, as measured on the original.
+/// Method, path and permitted roles, as measured on Keycloak.
 const MATRIX: &str = include_str!("../../crates/admin/src/routes/matrix.txt");
 
 async fn token(keyraft: &Keyraft, realm: &Realm<'_>, name: &str, password: &str) -> Result<String> {
@@ -43,7 +43,7 @@ async fn each_admin_role_opens_the_doors_that_it_opens_on_the_original() -> Resu
                 .replace("/users/u", &format!("/users/{user}"))
                 .replace("/clients/c", &format!("/clients/{client}"))
                 .replace("/organizations/o", &format!("/organizations/{organization}"));
-            // A user who is there would be gone for the roles after this one.
+            // Deleting an existing user would affect the roles that follow.
             let path = if method == "DELETE" {
                 path.replace(&user, "00000000-0000-0000-0000-000000000000")
             } else {
@@ -58,7 +58,7 @@ async fn each_admin_role_opens_the_doors_that_it_opens_on_the_original() -> Resu
                 "*" => !matches!(name, "impersonation" | "nobody"),
                 names => names.split(' ').any(|allowed| allowed == name),
             };
-            // Who may list users learns that one is not there before he learns that he may not remove him.
+            // A caller who may list users gets 404 before the permission to delete is checked.
             let lists = method == "DELETE" && path.contains("/users/") && status == 404;
             if (status != 403) != expected && !(lists && matches!(name, "view-users" | "query-users")) {
                 wrong.push(format!("{name}: {method} {path}: {status}"));

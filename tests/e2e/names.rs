@@ -1,4 +1,4 @@
-//! What the server calls itself, and who may have a say in it; the cookies that follow from it.
+//! Hostname settings, proxy headers, and the cookies that depend on them.
 
 use anyhow::{Context as _, Result};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
@@ -9,7 +9,7 @@ use url::Url;
 
 use crate::shop::{Shop, parameter};
 
-/// What the server is called in these tests.
+/// The server's public name in these tests.
 const NAME: &str = "https://sso.example.com";
 const MASTER_KEY: &str = "3q2+796tvu/erb7v3q2+796tvu/erb7v3q2+796tvu8=";
 const PASSWORD: &str = "4fT0v9zLk2QmXw7R";
@@ -26,7 +26,7 @@ async fn production(more: &[(&str, &str)]) -> Result<Keyraft> {
     Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start"], &settings).await
 }
 
-/// Says in every way there is that the server were called something else.
+/// Adds every header that claims another hostname.
 fn foreign_name() -> HeaderMap {
     let said = [
         ("host", "evil.example"),
@@ -49,7 +49,7 @@ fn under_a_foreign_name(request: RequestBuilder) -> RequestBuilder {
     request.headers(foreign_name())
 }
 
-/// Whatever an answer holds: status, headers, text.
+/// Returns a response's status, headers and body.
 async fn whole(request: RequestBuilder) -> Result<String> {
     let answer = request.send().await?;
     let mut text = format!("{}\n", answer.status());
@@ -60,7 +60,7 @@ async fn whole(request: RequestBuilder) -> Result<String> {
     Ok(text)
 }
 
-/// Asks everything that answers with an address.
+/// Calls every endpoint whose response contains a URL.
 async fn every_address(keyraft: &Keyraft, realm: &str) -> Result<Vec<(String, String)>> {
     let token = keyraft.token().await?;
     let base = keyraft.url();
@@ -114,7 +114,7 @@ async fn every_address(keyraft: &Keyraft, realm: &str) -> Result<Vec<(String, St
     Ok(all)
 }
 
-/// Has every kind of mail sent that holds a link: what a person asks for himself, and what an administrator does.
+/// Triggers every email that contains a link, as the user and as an administrator.
 async fn every_mail(keyraft: &Keyraft, realm: &str) -> Result<Vec<(String, String)>> {
     let mailbox = Mailbox::start().await?;
     let path = format!("/admin/realms/{realm}");
@@ -126,7 +126,7 @@ async fn every_mail(keyraft: &Keyraft, realm: &str) -> Result<Vec<(String, Strin
     let reader = format!("{path}/users/{}", found[0]["id"].as_str().context("no id")?);
     let mut all = Vec::new();
 
-    // The page's own address is the realm's, which nothing here answers at: its path counts.
+    // The page's URL has the realm's public host, which is not served here, so only its path is used.
     let home = Url::parse(keyraft.url())?;
     let at_home = |mut url: Url| {
         let _ = url.set_scheme(home.scheme());
@@ -152,9 +152,9 @@ async fn every_mail(keyraft: &Keyraft, realm: &str) -> Result<Vec<(String, Strin
     all.into_iter().map(|(what, mail)| Ok((what, format!("{}\n{}", mail.raw, mail.link()?)))).collect()
 }
 
-/// Where what holds an address names somebody else.
+/// Finds the responses whose URLs name a spoofed host.
 fn foreign(all: &[(String, String)]) -> Vec<&(String, String)> {
-    // The request's own redirect_uri may be told back only escaped, in a page's links; here it is refused.
+    // The request's `redirect_uri` may be reflected only escaped, in a page's links; here it is rejected.
     all.iter().filter(|(_, text)| text.contains("evil.example") || text.contains(":6666")).collect()
 }
 
@@ -178,7 +178,7 @@ async fn a_proxy_is_believed_only_from_where_it_stands() -> Result<()> {
     let stranger = production(&[proxy, ("KC_PROXY_TRUSTED_ADDRESSES", "10.0.0.0/8")]).await?;
     let trusted = production(&[proxy, ("KC_PROXY_TRUSTED_ADDRESSES", "127.0.0.0/8,::1")]).await?;
 
-    // Even the proxy that is trusted cannot rename a server that has a name.
+    // Even a trusted proxy cannot override a configured hostname.
     for keyraft in [&stranger, &trusted] {
         let all = every_address(keyraft, "master").await?;
         assert!(foreign(&all).is_empty(), "{:#?}", foreign(&all));

@@ -1,4 +1,4 @@
-//! Offline access: what it rests on, and what it leaves of the browser's session.
+//! Offline access: its preconditions, and its effect on the browser session.
 
 use anyhow::Result;
 use http::Method;
@@ -34,7 +34,7 @@ async fn an_administrator_who_signs_somebody_out_makes_his_offline_tokens_stale(
     let realm = keyraft.realm("stale", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let tokens = shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &alice).await?).await?;
-    // Tokens tell their age in seconds.
+    // Token times have a resolution of one second.
     tokio::time::sleep(std::time::Duration::from_millis(1_100)).await;
 
     keyraft.admin(Method::POST, &realm.path(&format!("/users/{}/logout", alice.id)), None).await?;

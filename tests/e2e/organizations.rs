@@ -1,4 +1,4 @@
-//! What tokens say of a person's organizations, and of the groups that he is in there.
+//! Organization claims, including groups within organizations.
 
 use anyhow::Result;
 use reqwest::Method;
@@ -9,7 +9,7 @@ use crate::{
     shop::{Shop, claims},
 };
 
-/// A mapper with a place in every token.
+/// A mapper that applies to every token.
 fn mapper(name: &str, config: Value) -> Value {
     let mut everywhere = json!({ "id.token.claim": "true", "access.token.claim": "true" });
     if let (Value::Object(everywhere), Value::Object(more)) = (&mut everywhere, config) {
@@ -47,7 +47,7 @@ async fn tokens_tell_organizations_with_groups_and_what_they_give_there() -> Res
         keyraft.admin(Method::POST, &roles, Some(json!([buyer]))).await?;
         let night =
             realm.create(&format!("{at}/groups/{staff}/children"), json!({ "name": "night" })).await?;
-        // In one he is in the group with the role, in the other only in the one below it.
+        // In one organization the user is in the group with the role, in the other only in its subgroup.
         let group = if name == "acme" { staff } else { night };
         put(format!("{at}/groups/{group}/members/{}", alice.id)).await?;
     }

@@ -1,7 +1,7 @@
-//! The way back: a realm that this server exports moves into the original, and its people sign in there.
+//! Migration back: a realm exported by Keyraft is imported into Keycloak, and its users sign in there.
 //!
-//! `KEYRAFT_ORIGINAL` is the address of a running one; its administrator is `KEYRAFT_ORIGINAL_ADMIN` with
-//! `KEYRAFT_ORIGINAL_PASSWORD` (`admin`, `admin`). Without it the test is left out and counted.
+//! `KEYRAFT_ORIGINAL` is the URL of a running Keycloak, with the administrator `KEYRAFT_ORIGINAL_ADMIN` and
+//! `KEYRAFT_ORIGINAL_PASSWORD` (`admin`, `admin`). Without it the test is skipped.
 
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
@@ -17,7 +17,7 @@ use crate::{
 const REALM: &str = "moving";
 const SECRET: &str = "a secret that the till keeps";
 const CALLBACK: &str = "http://127.0.0.1:9/callback";
-/// A shared secret of one-time codes, as both servers keep it.
+/// An OTP secret, as both servers store it.
 const CODES: &str = "it is twenty chars..";
 
 /// `bob likes long walks`, hashed as older servers do: algorithm, iterations, hash.
@@ -44,7 +44,7 @@ fn person(name: &str, credentials: Value) -> Value {
     })
 }
 
-/// A realm with a client, groups and people whose passwords are kept in every way that there is.
+/// A realm with a client, groups, and users with every kind of password hash.
 fn realm() -> Value {
     let mut users = vec![
         person("alice", json!([{"type": "password", "value": "alice likes long walks"}])),
@@ -83,7 +83,7 @@ fn realm() -> Value {
     })
 }
 
-/// Asks a server's token endpoint as the till.
+/// Sends a token request as the client `till`.
 async fn token(base: &str, form: &[(&str, &str)]) -> Result<Reply> {
     let endpoint = format!("{base}/realms/{REALM}/protocol/openid-connect/token");
     reply(client()?.post(endpoint).basic_auth("till", Some(SECRET)).form(form)).await
@@ -100,7 +100,7 @@ async fn sign_in(base: &str, name: &str, password: &str, code: &str) -> Result<R
     token(base, &form).await
 }
 
-/// The realm as this server exports it, after some of its people have signed in here.
+/// Exports the realm from Keyraft after some of its users have signed in.
 async fn exported(folder: &Folder) -> Result<Value> {
     let import = folder.path().join("data/import");
     std::fs::create_dir_all(&import)?;
@@ -123,7 +123,7 @@ async fn exported(folder: &Folder) -> Result<Value> {
 #[tokio::test]
 async fn a_realm_moves_to_the_original_and_its_people_sign_in_there() -> Result<()> {
     let Ok(url) = std::env::var("KEYRAFT_ORIGINAL") else {
-        keyraft_harness::skip("KEYRAFT_ORIGINAL names no running original");
+        keyraft_harness::skip("KEYRAFT_ORIGINAL names no running Keycloak");
         return Ok(());
     };
     let told = |name: &str| std::env::var(name).unwrap_or_else(|_| "admin".to_owned());
@@ -140,7 +140,7 @@ async fn a_realm_moves_to_the_original_and_its_people_sign_in_there() -> Result<
 
 async fn everybody_is_there(original: &Keyraft, realm: &Value) -> Result<()> {
     let base = original.url();
-    // By direct grant: whatever way the password is kept, it is the same.
+    // The direct grant works with every kind of hash.
     let bobs = OLD_HASHES.iter().flat_map(|(name, ..)| [format!("bob-{name}"), format!("bobby-{name}")]);
     let mut people: Vec<(String, &str)> = bobs.map(|name| (name, "bob likes long walks")).collect();
     people.push(("alice".to_owned(), "alice likes long walks"));
@@ -150,7 +150,7 @@ async fn everybody_is_there(original: &Keyraft, realm: &Value) -> Result<()> {
         let wrong = sign_in(base, name, "another walk", "").await?;
         ensure!(wrong.refusal() == (400, "invalid_grant"), "{name}: {wrong:?}");
     }
-    // With a one-time code, and not without.
+    // The OTP is required and accepted.
     let codes = base32(CODES.as_bytes());
     let without = sign_in(base, "otto", "otto likes long walks", "").await?;
     ensure!(without.refusal() == (400, "invalid_grant"), "{without:?}");
@@ -173,7 +173,7 @@ async fn everybody_is_there(original: &Keyraft, realm: &Value) -> Result<()> {
     let said = token(base, &form).await?;
     ensure!(said.status == 200, "{said:?}");
 
-    // Groups, roles, attributes and mappers came along, and the keys that sign.
+    // Groups, roles, attributes, mappers and signing keys were migrated.
     let claims = claims(said.text("access_token")?)?;
     ensure!(claims["floor"] == "3", "{claims}");
     ensure!(claims["realm_access"]["roles"].to_string().contains("keeper"), "{claims}");

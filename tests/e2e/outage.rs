@@ -1,7 +1,7 @@
-//! A database that is away: who asks hears "not now" in time, and nothing stays behind.
+//! Database outages: requests get 503 in time, and no resources leak.
 //!
-//! Between the server and PostgreSQL stands a proxy that falls silent, cuts and loses answers. Without
-//! `KEYRAFT_TEST_PG_URL` these tests are skipped.
+//! A proxy between the server and PostgreSQL hangs, cuts connections and drops responses. Without `KEYRAFT_TEST_PG_URL`
+//! these tests are skipped.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use crate::{
     shop::{SECRET, Shop, parameter},
 };
 
-/// "Not now" is heard by then, and a little later on a busy machine.
+/// The time limit for a 503, with a margin for busy machines.
 const IN_TIME: Duration = Duration::from_millis(2_500);
 /// Connections that the server may have to its database.
 const CONNECTIONS: usize = 8;
@@ -62,7 +62,7 @@ impl House {
     }
 }
 
-/// What each kind of request hears: its name, the status and `Retry-After`.
+/// Sends each kind of request and returns its name, status and `Retry-After`.
 async fn ask(
     house: &House,
     shop: &Shop<'_>,
@@ -122,7 +122,7 @@ async fn a_database_that_hangs_is_503_in_time_leaks_nothing_and_heals_by_itself(
                 }
             }
         }
-        // What is known needs no database.
+        // Cached data needs no database.
         let known = house.keyraft.http().get(realm.issuer()).send().await?;
         assert_eq!(known.status(), 200);
 
@@ -140,7 +140,7 @@ async fn a_database_that_hangs_is_503_in_time_leaks_nothing_and_heals_by_itself(
     let page = Agent::new(&house.keyraft).sign_in(&shop.authorize(&[])?, &alice).await?;
     assert!(page.query().is_some_and(|query| query.contains("code=")), "{page}");
     assert!(house.proxy.connections() <= CONNECTIONS, "{} connections", house.proxy.connections());
-    // Threads that waited for files end when they have had nothing to do for ten seconds; what leaks stays.
+    // Idle blocking threads exit after ten seconds; leaked ones remain.
     let began = Instant::now();
     loop {
         let after = house.footprint()?;
@@ -199,7 +199,7 @@ async fn a_first_start_waits_for_a_database_that_comes_later() -> Result<()> {
     let (keyraft, ()) = tokio::join!(starts, comes);
 
     let log = keyraft?.whole_log();
-    ensure!(log.contains("a first start needs its database, and waits for it"), "{log}");
+    ensure!(log.contains("waiting for the database, which the first start requires"), "{log}");
     Ok(())
 }
 
@@ -211,7 +211,7 @@ async fn a_code_that_cannot_be_judged_now_is_good_later() -> Result<()> {
     let code = shop.code(&mut Agent::new(&house.keyraft), &alice).await?;
 
     house.proxy.set(Weather::Broken);
-    // After this the server has her neither in memory nor on disk.
+    // After this the user is in neither the memory cache nor the disk cache.
     house.keyraft.crash().await?;
     let (_, data) = house.keyraft.inside().context("a server of the test's own")?;
     for folder in std::fs::read_dir(data.join("copies"))? {

@@ -1,4 +1,4 @@
-//! A policy that was configured is never weakened: what this release cannot ask for refuses the login by name.
+//! A configured policy is never weakened: a step that this release cannot run fails the login and is named.
 
 use anyhow::Result;
 use http::Method;
@@ -26,7 +26,7 @@ async fn as_far_as_it_goes(shop: &Shop<'_>, name: &str, password: &str) -> Resul
     Ok((agent, page))
 }
 
-/// The page refuses, names what is missing, and nobody is signed in.
+/// Checks that the page names the missing feature and that no session exists.
 async fn assert_refused(shop: &Shop<'_>, name: &str, password: &str, what: &str) -> Result<()> {
     let (mut agent, page) = as_far_as_it_goes(shop, name, password).await?;
     assert_eq!(page.status, 400, "{what}: {} {}", page.url, page.body);
@@ -48,7 +48,7 @@ async fn direct(shop: &Shop<'_>, name: &str, password: &str) -> Result<crate::sh
     shop.token(&[("grant_type", "password"), ("username", name), ("password", password)]).await
 }
 
-/// A key that somebody registered at the original.
+/// A security key that was registered in Keycloak.
 fn key(kind: &str) -> Value {
     let data = json!({
         "aaguid": "00000000-0000-0000-0000-000000000000", "credentialId": "c2Vl", "counter": 0,
@@ -66,7 +66,7 @@ async fn who_has_a_security_key_is_not_let_in_without_it() -> Result<()> {
         "firstName": "Alice", "lastName": "Example", "credentials": [password, key("webauthn")],
     });
     let step = |authenticator: &str, requirement: &str, priority: u32| json!({ "authenticator": authenticator, "requirement": requirement, "priority": priority, "autheticatorFlow": false });
-    // As in the original's browser flow, where the administrator has switched security keys on.
+    // Keycloak's browser flow, with security keys enabled.
     let second = json!({
         "alias": "second", "providerId": "basic-flow", "topLevel": false, "builtIn": false,
         "authenticationExecutions": [
@@ -83,7 +83,7 @@ async fn who_has_a_security_key_is_not_let_in_without_it() -> Result<()> {
     let settings = json!({ "users": [user], "authenticationFlows": [flow, second], "browserFlow": "mine" });
     let realm = keyraft.realm("keys", settings).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    // Who has none is not asked for one.
+    // Users without a key are not asked for one.
     let bob = realm.person("bob").await?;
     assert_eq!(shop.sign_in(&bob).await?.status, 200);
 
@@ -100,7 +100,7 @@ async fn an_action_that_is_due_and_not_built_refuses_the_login() -> Result<()> {
         let name = format!("person-{}", action.to_lowercase());
         let person = realm.person_with(&name, json!({ "requiredActions": [action] })).await?;
         let (_, page) = as_far_as_it_goes(&shop, &name, &person.password).await?;
-        // Built by now: then the page is the action's own, and there is nothing to refuse.
+        // If the action is implemented, its own page is shown instead of an error.
         if page.status != 200 {
             assert_refused(&shop, &name, &person.password, action).await?;
         }
@@ -125,7 +125,7 @@ async fn a_realm_that_verifies_addresses_lets_nobody_in_unverified() -> Result<(
     Ok(())
 }
 
-/// A realm whose browser flow, or direct grant flow, ends in something that nobody knows.
+/// Creates a realm whose browser or direct grant flow ends in an unknown authenticator.
 async fn with_flow<'a>(
     keyraft: &'a keyraft_harness::Keyraft,
     kind: &str,
@@ -229,7 +229,7 @@ async fn a_realm_that_wants_pkce_or_no_flow_of_a_client_is_obeyed() -> Result<()
     assert_eq!(direct(&closed, "alice", &alice.password).await?.refusal(), (400, "unauthorized_client"));
     let machine = closed.token(&[("grant_type", "client_credentials")]).await?;
     assert_eq!(machine.refusal(), (401, "unauthorized_client"));
-    // A flow that is switched off while somebody is on the way stops him at the end.
+    // Disabling a flow also stops logins in progress, at their end.
     let mut agent = Agent::new(&keyraft);
     let open = Shop::open(&realm, "open").await?;
     let mut form = agent.open(&open.authorize(&[])?).await?.form()?;

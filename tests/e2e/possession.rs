@@ -1,4 +1,4 @@
-//! A token that is bound to a key is worth nothing without it (RFC 9449).
+//! `DPoP` (RFC 9449): a bound token is useless without its key.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -16,7 +16,7 @@ use crate::shop::{REDIRECT, Reply, SECRET, Shop, parameter, reply};
 const PUSH: &str = "ext/par/request";
 const WISHES: [(&str, &str); 2] = [("response_type", "code"), ("redirect_uri", REDIRECT)];
 
-/// Whoever holds the key.
+/// The holder of the key.
 pub(crate) struct Holder<'a> {
     realm: &'a Realm<'a>,
     key: Forge,
@@ -54,7 +54,7 @@ impl<'a> Holder<'a> {
         reply(request.basic_auth(client, Some(SECRET)).form(form)).await
     }
 
-    /// Asks who a token is about, with a proof made for `proven`.
+    /// Calls userinfo with a proof made for `proven`.
     async fn userinfo(&self, token: &str, proven: &str) -> Result<u16> {
         let hash = URL_SAFE_NO_PAD.encode(digest(&SHA256, proven.as_bytes()));
         let proof = self.proof("GET", "userinfo", &json!({ "ath": hash }))?;

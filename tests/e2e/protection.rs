@@ -1,4 +1,4 @@
-//! What was configured to protect tokens and people is there, or the client hears why it gets nothing.
+//! Configured protections for tokens and users are applied, or the request fails with a reason.
 
 use anyhow::Result;
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};

@@ -1,4 +1,4 @@
-//! What may happen once or a few times happens no more often, however many ask at the same time.
+//! Single-use values and attempt limits hold under concurrency.
 
 use anyhow::Result;
 use futures::future::try_join_all;
@@ -36,7 +36,7 @@ async fn of_two_hundred_guesses_at_once_five_are_looked_at() -> Result<()> {
     assert!(answers.iter().all(|answer| answer.status != 200));
     assert!(answers.iter().any(|answer| answer.refusal() == (400, "invalid_grant")), "some were looked at");
     assert_eq!((&status["numFailures"], &status["disabled"]), (&json!(5), &json!(true)), "{status}");
-    // Locked: the right password among a crowd of wrong ones is not found either.
+    // The user is locked out, so the right password fails too.
     assert_eq!(password_grant(&shop, &alice.password).await?.refusal(), (400, "invalid_grant"));
     Ok(())
 }
@@ -47,7 +47,7 @@ async fn a_right_guess_behind_the_limit_is_not_found() -> Result<()> {
     let realm = keyraft.realm("behind", limit_of_five()).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
 
-    // Forty guesses first: whatever the order in which they are looked at, five of them lock.
+    // Forty guesses first: in any order, five of them cause the lockout.
     let wrong: Vec<String> = (0..40).map(|number| format!("guess {number}")).collect();
     try_join_all(wrong.iter().map(|guess| password_grant(&shop, guess))).await?;
     let right = vec![alice.password.as_str(); 40];
@@ -84,7 +84,7 @@ async fn a_code_is_redeemed_once_by_sixty_four_at_once() -> Result<()> {
     assert_eq!(good.len(), 1);
     let rest = answers.iter().filter(|answer| answer.status != 200);
     assert!(rest.map(Reply::refusal).all(|refusal| refusal == (400, "invalid_grant")), "{answers:?}");
-    // Somebody else had the code too: what it gave ends.
+    // The code was replayed, so its tokens are revoked.
     assert!(!shop.is_active(good[0].text("access_token")?).await?);
     Ok(())
 }
@@ -105,7 +105,7 @@ async fn a_refresh_token_is_used_once_by_fifty_at_once() -> Result<()> {
     Ok(())
 }
 
-/// A browser that has given the password and is asked for a code.
+/// Returns a browser that has submitted the password and is at the OTP form.
 async fn before_the_code(shop: &Shop<'_>, person: &keyraft_harness::Person) -> Result<(Agent, Form)> {
     let mut agent = Agent::new(shop.realm.keyraft());
     let mut form = agent.open(&shop.authorize(&[])?).await?.form()?;
@@ -119,7 +119,7 @@ async fn before_the_code(shop: &Shop<'_>, person: &keyraft_harness::Person) -> R
 #[tokio::test]
 async fn a_one_time_code_is_taken_once_by_twenty_browsers_at_once() -> Result<()> {
     let keyraft = keyraft().await?;
-    // The code is used up with the session, with its attempt, or by itself.
+    // The OTP is consumed with the session, with the login attempt, or on its own.
     for (is_protected, asks) in [(false, false), (false, true), (true, false), (true, true)] {
         let settings = json!({ "bruteForceProtected": is_protected, "quickLoginCheckMilliSeconds": 0 });
         let realm = keyraft.realm(&format!("codes-{is_protected}-{asks}"), settings).await?;
@@ -160,7 +160,7 @@ async fn one_form_sent_by_many_at_once_is_no_fault_of_ours() -> Result<()> {
     let sent = copies.map(|(mut agent, form)| async move { agent.send(&form).await });
     let answers: Vec<Answer> = try_join_all(sent).await?;
 
-    // A double click is one login or several, but never an error of ours, and each code is of a session.
+    // A double click gives one login or several, but no server error, and each code belongs to a session.
     assert!(answers.iter().any(|answer| parameter(&answer.url, "code").is_ok()));
     assert!(answers.iter().all(|answer| answer.status < 500), "{answers:?}\n{}", keyraft.log());
     Ok(())

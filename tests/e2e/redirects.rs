@@ -1,4 +1,4 @@
-//! Where browsers may be sent, and by whom.
+//! Redirect URI validation.
 
 use anyhow::Result;
 use keyraft_harness::{Agent, Answer};
@@ -10,7 +10,7 @@ use crate::{
     shop::{Shop, parameter},
 };
 
-/// Stays with the server: a page, and no redirect at all.
+/// Checks that the response is a page and not a redirect.
 async fn page_at(shop: &Shop<'_>, query: &[(&str, &str)]) -> Result<Answer> {
     let url = Url::parse_with_params(&shop.realm.endpoint("auth"), query)?;
     let keyraft = shop.realm.keyraft();
@@ -23,7 +23,7 @@ async fn page_at(shop: &Shop<'_>, query: &[(&str, &str)]) -> Result<Answer> {
     Ok(Answer { url, status: answer.status().as_u16(), body: answer.text().await? })
 }
 
-/// Where the server sends a browser at once.
+/// Returns the target of the first redirect.
 async fn sent_to(shop: &Shop<'_>, query: &[(&str, &str)]) -> Result<Url> {
     let url = Url::parse_with_params(&shop.realm.endpoint("auth"), query)?;
     Ok(Agent::new(shop.realm.keyraft()).open(url.as_str()).await?.url)
@@ -38,7 +38,7 @@ const PATTERNS: [&str; 6] = [
     "https://half.example*",
 ];
 
-/// Every flaw of the kind that became known in identity servers, each against the patterns above.
+/// Known open-redirect bypasses of identity servers, each tried against the patterns above.
 const TRICKS: [&str; 62] = [
     "",
     "/",
@@ -117,7 +117,7 @@ async fn no_known_trick_makes_a_redirect() -> Result<()> {
                 ("response_type", "code"),
                 ("scope", "openid"),
                 ("response_mode", mode),
-                // Something that would be told by a redirect, were there one.
+                // An error that would otherwise be reported by redirect.
                 ("prompt", "none"),
                 ("redirect_uri", trick),
             ];

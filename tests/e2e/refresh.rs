@@ -56,7 +56,7 @@ async fn one_of_many_parallel_uses_of_a_revoked_on_use_token_succeeds() -> Resul
         tokio::join!(shop.refresh(token), shop.refresh(token), shop.refresh(token), shop.refresh(token));
 
     let won = [a?, b?, c?, d?].iter().filter(|reply| reply.status == 200).count();
-    // The original checks and then acts, so it may let several through.
+    // Keycloak's check is not atomic, so it may accept several.
     assert!(won == 1 || !keyraft.is_own(), "{won} succeeded");
     Ok(())
 }

@@ -1,6 +1,6 @@
-//! A refusal arrives, however early it was made and whatever the client still had to say.
+//! An error response reaches the client even if it is sent before the request body is read.
 //!
-//! These clients speak for themselves: libraries hide when they read, when they write and what they reuse.
+//! These tests use raw connections, because libraries hide when they read, write and reuse a connection.
 
 use std::future::poll_fn;
 
@@ -15,7 +15,7 @@ use tokio::{
 use crate::keyraft;
 
 const KIB: usize = 1024;
-/// The chance of a race is small: each refusal is asked for so often.
+/// The number of repetitions, because the race is rare.
 const TRIES: usize = 5;
 
 /// A connection of HTTP/1.1.

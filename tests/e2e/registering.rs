@@ -1,4 +1,4 @@
-//! Applications that register themselves (RFC 7591, RFC 7592).
+//! Dynamic client registration (RFC 7591, RFC 7592).
 
 use anyhow::Result;
 use futures::future::join_all;
@@ -12,7 +12,7 @@ use crate::{
     shop::{REDIRECT, Reply, Shop, reply},
 };
 
-/// A token for so many new clients.
+/// Creates an initial access token for that many clients.
 async fn initial(keyraft: &Keyraft, realm: &Realm<'_>, count: u32) -> Result<String> {
     let path = realm.path("/clients-initial-access");
     let answer = keyraft.admin(Method::POST, &path, Some(json!({ "count": count }))).await?;
@@ -33,7 +33,7 @@ async fn an_initial_token_is_good_for_as_many_clients_as_it_says() -> Result<()>
     let wishes = json!({ "redirect_uris": [REDIRECT] });
     let create = (Method::POST, "openid-connect");
 
-    // One that comes to nothing costs nothing.
+    // A failed registration does not count.
     let wrong = json!({ "redirect_uris": ["javascript:alert(1)"] });
     let refused = ask(&realm, create.clone(), &token, &wrong).await?;
     let answers = join_all((0..12).map(|_| ask(&realm, create.clone(), &token, &wishes))).await;

@@ -1,4 +1,4 @@
-//! A person makes his own account.
+//! User self-registration.
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{Agent, Answer, Mailbox};

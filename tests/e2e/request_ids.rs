@@ -1,4 +1,4 @@
-//! The id that somebody is shown with a refusal leads to its line in the log, also where only warnings are written.
+//! The request id in an error response identifies its log line, even at log level `warn`.
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{Agent, Answer, Keyraft};
@@ -20,7 +20,7 @@ async fn an_id_leads_to_one_line_of_the_log() -> Result<()> {
     for format in ["text", "json"] {
         let settings = [("KC_LOG_LEVEL", "warn"), ("KEYRAFT_LOG_FORMAT", format)];
         let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;
-        // Its direct grant leads through a flow that is gone, which is our fault and not the caller's.
+        // Its direct grant flow is missing, which is a server error rather than a client error.
         let lost = json!({
             "clientId": "lost", "secret": SECRET, "directAccessGrantsEnabled": true,
             "authenticationFlowBindingOverrides": { "direct_grant": "a flow that is gone" },

@@ -1,4 +1,4 @@
-//! Whoever is not let in hears the same, whatever the reason: what differs would tell who has an account.
+//! User enumeration: all failed logins get the same response, whatever the reason.
 
 use anyhow::Result;
 use keyraft_harness::{Agent, Person, Realm};
@@ -6,8 +6,7 @@ use serde_json::json;
 
 use crate::{keyraft, shop::Shop};
 
-/// A realm whose people are all there could be: one who may come in, one who is disabled, one who is locked
-/// out, one without a password.
+/// Creates a realm with a normal, a disabled, a locked-out and a passwordless user.
 async fn people(realm: &Realm<'_>, shop: &Shop<'_>) -> Result<Vec<Person>> {
     let locked = realm.person("locked").await?;
     for _ in 0..3 {
@@ -41,7 +40,7 @@ async fn page(shop: &Shop<'_>, name: &str, password: &str) -> Result<(u16, Strin
     Ok((answer.status, without_noise(&answer.body.replace(name, "NAME"))))
 }
 
-/// Every run of letters and digits that is too long for a word becomes one sign.
+/// Replaces every run of letters and digits that is too long for a word with one character.
 fn without_noise(text: &str) -> String {
     let word = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '%' | '.');
     let mut clean = String::new();
@@ -71,7 +70,7 @@ async fn the_login_page_says_the_same_of_everybody() -> Result<()> {
     for person in &people {
         assert_eq!(page(&shop, &person.name, "guess").await?, unknown, "{}", person.name);
     }
-    // Who is locked out does not learn it by the right password either.
+    // The right password does not reveal a lockout either.
     assert_eq!(page(&shop, "locked", &people[2].password).await?, unknown);
     Ok(())
 }
@@ -98,7 +97,7 @@ async fn two_logins_differ_in_nothing_but_noise() -> Result<()> {
     let shop = Shop::open(&realm, "shop").await?;
     realm.person("alice").await?;
 
-    // What the other tests of this file compare is not empty.
+    // Guards against the other tests comparing empty pages.
     let page = page(&shop, "alice", "guess").await?.1;
 
     assert!(page.contains("NAME") && page.contains("password") && page.len() > 500, "{page}");

@@ -1,4 +1,4 @@
-//! A service account is its client's, and no person.
+//! Service accounts belong to their client and cannot sign in as users.
 
 use anyhow::{Context as _, Result};
 use http::Method;

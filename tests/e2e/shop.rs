@@ -1,4 +1,4 @@
-//! An application that speaks plain HTTP, so that tests can say what libraries never would.
+//! A test client that uses raw HTTP, so that tests can send requests that no library would.
 
 use anyhow::{Context as _, Result};
 use http::Method;
@@ -13,12 +13,12 @@ pub(crate) struct Shop<'a> {
     pub(crate) uuid: String,
 }
 
-/// Where its codes go.
+/// The redirect URI.
 pub(crate) const REDIRECT: &str = "http://127.0.0.1:9/callback";
 /// Its secret.
 pub(crate) const SECRET: &str = "shop-likes-to-keep-a-secret";
 
-/// What an endpoint answered.
+/// An endpoint's response.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) status: u16,
@@ -31,7 +31,7 @@ impl Reply {
         (self.status, self.body["error"].as_str().unwrap_or_default())
     }
 
-    /// A member that must be text.
+    /// Returns a field that must be a string.
     pub(crate) fn text(&self, name: &str) -> Result<&str> {
         self.body[name].as_str().with_context(|| format!("no {name} in {} {}", self.status, self.body))
     }
@@ -43,12 +43,12 @@ impl<'a> Shop<'a> {
         Self::open_with(realm, client_id, json!({})).await
     }
 
-    /// Registers the client with further members of its representation.
+    /// Registers the client with further fields in its representation.
     pub(crate) async fn open_with(realm: &'a Realm<'a>, client_id: &str, more: Value) -> Result<Self> {
         let mut client = json!({
             "secret": SECRET, "redirectUris": [REDIRECT], "directAccessGrantsEnabled": true,
             "serviceAccountsEnabled": true,
-            // A client may otherwise look only at tokens that name it in `aud`, and its own do not.
+            // Otherwise a client may introspect only tokens that name it in `aud`, and its own do not.
             "attributes": { "allow.token.introspection.without.audience.check": "true" },
         });
         if let (Value::Object(client), Value::Object(more)) = (&mut client, more) {
@@ -90,38 +90,38 @@ impl<'a> Shop<'a> {
         self.token(&[("grant_type", "refresh_token"), ("refresh_token", token)]).await
     }
 
-    /// Asks the token endpoint, as this client.
+    /// Calls the token endpoint as this client.
     pub(crate) async fn token(&self, form: &[(&str, &str)]) -> Result<Reply> {
         self.post("token", form).await
     }
 
-    /// Asks an endpoint, as this client.
+    /// Calls an endpoint as this client.
     pub(crate) async fn post(&self, endpoint: &str, form: &[(&str, &str)]) -> Result<Reply> {
         let http = self.realm.keyraft().http();
         let request = http.request(Method::POST, self.realm.endpoint(endpoint)).form(form);
         reply(request.basic_auth(&self.client_id, Some(SECRET))).await
     }
 
-    /// Whether somebody unknown hears that he is unknown, for which the server has to look.
+    /// Whether an unknown user is rejected as unknown, which requires a database lookup.
     pub(crate) async fn is_served(&self) -> Result<bool> {
         let form = [("grant_type", "password"), ("username", "nobody"), ("password", "guess")];
         Ok(self.token(&form).await?.refusal() == (400, "invalid_grant"))
     }
 
-    /// Whether the server says of a token that it is good (RFC 7662 §2.2).
+    /// Whether introspection reports a token as active (RFC 7662 §2.2).
     pub(crate) async fn is_active(&self, token: &str) -> Result<bool> {
         let reply = self.post("token/introspect", &[("token", token)]).await?;
         reply.body["active"].as_bool().with_context(|| format!("no answer: {} {}", reply.status, reply.body))
     }
 
-    /// Asks who a token is about.
+    /// Calls the userinfo endpoint.
     pub(crate) async fn userinfo(&self, access: &str) -> Result<Reply> {
         let http = self.realm.keyraft().http();
         reply(http.get(self.realm.endpoint("userinfo")).bearer_auth(access)).await
     }
 }
 
-/// Sends a request; an answer that is no JSON is `null`.
+/// Sends a request; a body that is not JSON becomes `null`.
 pub(crate) async fn reply(request: reqwest::RequestBuilder) -> Result<Reply> {
     let answer = request.send().await?;
     let status = answer.status().as_u16();
@@ -129,13 +129,13 @@ pub(crate) async fn reply(request: reqwest::RequestBuilder) -> Result<Reply> {
     Ok(Reply { status, body: serde_json::from_str(&body).unwrap_or_default() })
 }
 
-/// A parameter of an address.
+/// Returns a parameter of a URL.
 pub(crate) fn parameter(url: &Url, name: &str) -> Result<String> {
     let found = url.query_pairs().find(|(other, _)| other == name);
     found.map(|(_, value)| value.into_owned()).with_context(|| format!("no {name} in {url}"))
 }
 
-/// The claims of a token that the test has no reason to doubt.
+/// Returns a token's claims without verifying it.
 pub(crate) fn claims(token: &str) -> Result<Value> {
     use base64::Engine as _;
     let payload = token.split('.').nth(1).context("no token")?;

@@ -1,4 +1,4 @@
-//! The end of a session, from every side.
+//! Logout and revocation.
 
 use std::time::{Duration, Instant};
 

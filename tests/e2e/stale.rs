@@ -1,4 +1,4 @@
-//! Forms that are older than the login they belong to, and what a refusal says.
+//! Stale login forms, and the content of error responses.
 
 use anyhow::{Context as _, Result};
 use http::Method;
@@ -55,7 +55,7 @@ async fn a_form_without_its_cookies_says_so_and_leads_to_the_same_application() 
     Ok(())
 }
 
-/// What an error page says of the request: its sentence and the advice below, and no address that holds the request.
+/// Returns an error page's message and advice, without URLs that contain the request.
 fn refusal_on(page: &Answer) -> Result<String> {
     let alert = page.body.split("role=\"alert\"").nth(1).and_then(|rest| rest.split("</div>").next());
     alert.map(str::to_owned).with_context(|| format!("no refusal: {} {}", page.status, page.body))
@@ -67,7 +67,7 @@ async fn a_refusal_names_what_is_to_be_changed() -> Result<()> {
     let realm = keyraft.realm("named", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
 
-    // Told to the application, by redirect: the parameter that is wrong, or what may stand in it.
+    // By redirect, the client gets the invalid parameter or its allowed values.
     for (name, value, says) in [
         ("scope", "openid nope", "nope"),
         ("max_age", "soon", "max_age"),
@@ -85,7 +85,7 @@ async fn a_refusal_names_what_is_to_be_changed() -> Result<()> {
         };
         assert!(told.to_lowercase().contains(says), "{name}={value}: {told}");
     }
-    // Told at the token endpoint.
+    // At the token endpoint.
     for (form, says) in [
         (vec![], "grant_type"),
         (vec![("grant_type", "password"), ("password", "x")], "username"),

@@ -22,7 +22,7 @@ pub(crate) fn binary() -> Command {
     command
 }
 
-/// A folder that goes away.
+/// A temporary folder.
 pub(crate) struct Folder(PathBuf);
 
 impl Folder {
@@ -41,7 +41,7 @@ impl Drop for Folder {
     }
 }
 
-/// A server with a log of its own, and where it is.
+/// A server with its own log, and its URL.
 pub(crate) struct Server {
     pub(crate) child: Child,
     pub(crate) base: String,

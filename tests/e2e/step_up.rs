@@ -1,4 +1,4 @@
-//! Levels of authentication: the flow of Keycloak's documentation, a password for level 1 and a code for level 2.
+//! Step-up authentication with the flow from Keycloak's documentation: a password for level 1 and an OTP for level 2.
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ use crate::{
     shop::{Shop, claims, parameter},
 };
 
-/// A realm with that flow; level 1 stands for `first` seconds, level 2 for ten minutes.
+/// Creates a realm with that flow. Level 1 lasts `first` seconds, level 2 ten minutes.
 async fn climbing(keyraft: &Keyraft, first: u32) -> Result<Realm<'_>> {
     let level = |name: &str| configured("conditional-level-of-authentication", "REQUIRED", name);
     let flows = [
@@ -34,7 +34,7 @@ async fn climbing(keyraft: &Keyraft, first: u32) -> Result<Realm<'_>> {
     keyraft.realm("climb", settings).await
 }
 
-/// The level that the ID token names, for somebody who was sent back with a code.
+/// Redeems the code in a response and returns the ID token's level.
 async fn acr(shop: &Shop<'_>, back: &Answer) -> Result<Value> {
     ensure!(back.status == 0, "not sent back: {} {}", back.status, back.body);
     let tokens = shop.redeem(&parameter(&back.url, "code")?).await?;
@@ -64,7 +64,7 @@ async fn who_is_signed_in_is_asked_for_no_more_than_the_missing_level() -> Resul
     let second = give_code(&mut agent, &page, &alice).await?;
 
     assert_eq!(acr(&shop, &second).await?, "2");
-    // It stands from now on, for whoever asks.
+    // The level now holds for later requests.
     let again = agent.open(&shop.authorize(&[("acr_values", "2")])?).await?;
     assert_eq!(acr(&shop, &again).await?, "2");
     Ok(())
@@ -84,7 +84,7 @@ async fn a_stranger_climbs_as_high_as_is_asked() -> Result<()> {
     let there = give_code(&mut agent, &asked, &alice).await?;
     assert_eq!(acr(&shop, &there).await?, "2");
 
-    // Nobody comes back with less than was demanded, and what nobody knows cannot be demanded.
+    // An essential level is never undercut, and an unknown one cannot be essential.
     let short = agent.open(&shop.authorize(&[("claims", &demands("gold"))])?).await?;
     assert_eq!(short.status, 400);
     assert!(short.body.contains("Invalid parameter: claims"), "{}", short.body);
@@ -115,7 +115,7 @@ async fn a_level_that_is_too_old_is_reached_anew() -> Result<()> {
     }
 
     assert!(page.form()?.has("password"), "{}", page.body);
-    // Who asks for nothing hears that the session is there, and no more.
+    // A request without a level reuses the session and gets level 0.
     let plain = agent.open(&shop.authorize(&[])?).await?;
     assert_eq!(acr(&shop, &plain).await?, "0");
     let mut form = page.form()?;
@@ -295,7 +295,7 @@ async fn a_password_alone_changes_no_device_that_another_client_asks_for() -> Re
     assert_eq!(agent.send(&form).await?.status, 403);
     let page = agent.open(&adding).await?;
     assert_eq!(try_password(&mut agent, &page, "alice", &alice.password).await?.status, 403);
-    // The usual flow asks for her code, and knows no levels.
+    // The default flow requires the OTP and has no levels.
     let usual = bound(&realm, "browser").await?;
     assert_eq!(Asker::with(&usual, &usual.sign_in(&alice).await?)?.remove_codes().await?, 204);
     Ok(())

@@ -1,5 +1,6 @@
-//! Every operation of the admin API, asked by those who may not: nobody, a person without a role, and the
-//! administrator of another realm. The table is read from the source, so a new row is swept as soon as it stands.
+//! Calls every admin operation without a token, without a role, and as another realm's administrator.
+//!
+//! The route table is read from the source, so new routes are covered automatically.
 
 use anyhow::{Context as _, Result};
 use http::Method;
@@ -11,12 +12,12 @@ use crate::{
     shop::{Reply, reply},
 };
 
-/// A row: method, path (`~` stands for the realm's), right.
+/// A route: method, path (`~` stands for the realm's) and permission.
 pub(crate) struct Row {
     pub(crate) method: Method,
     pub(crate) path: String,
     right: String,
-    /// Whether something answers but "not built".
+    /// Whether the route is implemented.
     pub(crate) is_built: bool,
 }
 
@@ -50,7 +51,7 @@ pub(crate) fn table() -> Result<Vec<Row>> {
     Ok(rows)
 }
 
-/// What the paths of the swept realm name.
+/// The values for the variables in the paths.
 struct Names<'a> {
     realm: &'a str,
     user: &'a str,
@@ -58,7 +59,7 @@ struct Names<'a> {
 }
 
 impl Names<'_> {
-    /// A path with its variables filled in: with what is there, where the caller could do harm.
+    /// Fills a path's variables, with existing entities where the caller could do harm.
     fn fill(&self, path: &str) -> String {
         let path = path.replace('~', "/admin/realms/{realm}");
         let parts = path.split('/').map(|part| match part.trim_matches(['{', '}', '*']) {
@@ -95,7 +96,7 @@ async fn token(realm: &Realm<'_>, person: &Person) -> Result<String> {
     Ok(answer.text("access_token")?.to_owned())
 }
 
-/// Gives a person every right over his own realm.
+/// Gives a user every permission in the user's own realm.
 async fn promote(realm: &Realm<'_>, person: &Person) -> Result<()> {
     let clients = realm.keyraft().read(&realm.path("/clients?clientId=realm-management")).await?;
     let client = clients[0]["id"].as_str().context("no realm-management")?;
@@ -135,7 +136,7 @@ async fn who_may_not_gets_nothing_from_any_operation_and_changes_nothing() -> Re
         let refused = match (row.path.starts_with('~'), row.right.as_str()) {
             (true, "Anyone") => nobody == 401 && person >= 400 && foreign >= 400,
             (true, _) => nobody == 401 && person == 403 && foreign == 403,
-            // The server's own operations: an administrator of any realm may look, and sees his own alone.
+            // Server-level operations: any realm's administrator may read them, and sees only that realm.
             (false, _) => nobody == 401 && person >= 400,
         };
         if !refused {

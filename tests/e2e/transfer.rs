@@ -1,4 +1,4 @@
-//! Realms that come in files.
+//! Import and export of realm files.
 
 mod backups;
 mod files;
@@ -13,7 +13,7 @@ use crate::{
     starting::{Folder, RESCUE, Server, binary, client, ended, rescue},
 };
 
-/// A realm as an export file has it: a client, and a person whose password is hashed as Keycloak hashes.
+/// An exported realm with a client and a user whose password has a Keycloak hash.
 fn file() -> Value {
     json!({
         "realm": "shop", "enabled": true, "sslRequired": "none",
@@ -210,7 +210,7 @@ async fn an_import_into_an_empty_database_makes_the_administrator_or_says_how() 
     Ok(())
 }
 
-/// What the realm `master` answers to a client that asks for a token of its own.
+/// Returns the response of `master` to a client credentials grant.
 async fn service_token(server: &Server, client_id: &str, secret: &str) -> Result<u16> {
     let token = format!("{}/realms/master/protocol/openid-connect/token", server.base);
     let form = [("grant_type", "client_credentials")];

@@ -1,5 +1,4 @@
-//! Somebody else's library reads every kind of token that is issued: what two implementations agree on is the
-//! standard and not our idea of it.
+//! Verifies every kind of issued token with an independent JWT library.
 
 use anyhow::{Context as _, Result, ensure};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header, jwk::JwkSet};

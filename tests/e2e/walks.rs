@@ -1,4 +1,4 @@
-//! Who only looks costs nothing that stays.
+//! Anonymous requests leave no state in memory or on disk.
 
 use std::{
     path::Path,
@@ -12,12 +12,12 @@ use serde_json::json;
 
 use crate::{commands::Counted, shop::Shop};
 
-/// Browsers that walk at the same time.
+/// The number of concurrent browsers.
 const BROWSERS: usize = 8;
-/// How far memory may rise once it has settled, in KiB.
+/// The allowed memory growth after warm-up, in KiB.
 const MAX_RISE: u64 = 8 * 1024;
 
-/// Opens the login page again and again, each time as a browser that was never here.
+/// Opens the login page repeatedly, each time as a new browser.
 async fn walk(keyraft: &Keyraft, url: &str, times: usize) -> Result<()> {
     let walks = (0..BROWSERS).map(async |_| {
         for _ in 0..times / BROWSERS {
@@ -31,7 +31,7 @@ async fn walk(keyraft: &Keyraft, url: &str, times: usize) -> Result<()> {
     Ok(())
 }
 
-/// What a process holds in memory, in KiB.
+/// Returns a process's resident memory in KiB.
 fn resident(process: u32) -> Result<u64> {
     memory(process, "VmRSS:")
 }
@@ -58,7 +58,7 @@ fn files(folder: &Path) -> Result<Vec<(String, u64)>> {
     Ok(found)
 }
 
-/// Waits until the names of the users that a test has made are worked in, which a job writes some seconds later.
+/// Waits for the job that adds new usernames to the prefix cache, which writes some seconds later.
 async fn settle(server: &Counted) -> Result<()> {
     const ROUNDS: &[&str] = &[r#"keyraft_job_rounds_total{job="shortlists",outcome="done"}"#];
     // The next round may have begun already.
@@ -139,7 +139,7 @@ async fn a_fresh_server_holds_little_besides_its_program() -> Result<()> {
         keyraft_harness::Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &[]).await?;
     let (process, _) = keyraft.inside().context("a server of the test's own")?;
 
-    // What the first password was hashed in goes back to the kernel after a while.
+    // The memory of the first password hash is returned to the kernel after a while.
     for _ in 0..120 {
         if memory(process, "RssAnon:")? < 24 * 1_024 {
             return Ok(());

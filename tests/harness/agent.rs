@@ -1,7 +1,7 @@
-//! A browser without a window: keeps cookies, follows redirects, fills in forms. It runs no script.
+//! A minimal HTTP user agent: keeps cookies, follows redirects and fills in forms. It runs no JavaScript.
 //!
-//! For tests that need a signed-in person but not a picture of it. What a real browser decides (same-site
-//! cookies, content security) is not decided here; `tests/browser` is for that.
+//! For tests that need a signed-in user but no rendering. It does not enforce same-site cookies or content security
+//! policies; `tests/browser` tests those.
 
 use anyhow::{Context as _, Result, bail, ensure};
 use http::header::{COOKIE, LOCATION, SET_COOKIE};
@@ -13,19 +13,19 @@ use crate::keyraft::Keyraft;
 use crate::otp::code_now;
 use crate::realm::Person;
 
-/// Redirects that are followed in a row.
+/// The maximum number of consecutive redirects.
 const MOST_REDIRECTS: usize = 10;
 
-/// Somebody's browser.
+/// A simulated browser.
 #[derive(Clone, Debug)]
 pub struct Agent {
     http: Client,
     cookies: Vec<Cookie>,
-    /// Origins besides the server's that are opened; a redirect to any other is where the test takes over.
+    /// Further origins to which redirects are followed. A redirect to any other is returned to the test.
     homes: Vec<Origin>,
-    /// What the server is called and where it is, where those differ.
+    /// The server's public URL and its listening URL, if they differ.
     behind: Option<(String, String)>,
-    /// What it says with every request.
+    /// Headers sent with every request.
     headers: HeaderMap,
 }
 
@@ -37,12 +37,12 @@ struct Cookie {
     value: String,
 }
 
-/// What came back, after redirects.
+/// The final response after redirects.
 #[derive(Clone, Debug)]
 pub struct Answer {
-    /// The address that answered, or the first one outside the server.
+    /// The URL of the response, or the first redirect target outside the server.
     pub url: Url,
-    /// The HTTP status; 0 for an address outside the server, which is not asked.
+    /// The HTTP status; 0 for a URL outside the server, which is not requested.
     pub status: u16,
     /// The page.
     pub body: String,
@@ -51,7 +51,7 @@ pub struct Answer {
 /// A form as it stands in a page.
 #[derive(Clone, Debug)]
 pub struct Form {
-    /// Where it goes.
+    /// The URL that the form is submitted to.
     pub action: Url,
     /// Names and values of its fields.
     pub fields: Vec<(String, String)>,
@@ -65,10 +65,10 @@ impl Agent {
         Self { http, cookies: Vec::new(), homes: Vec::new(), behind, headers }
     }
 
-    /// The same, following redirects to `site` as well.
+    /// Also follows redirects to `site`.
     ///
     /// # Panics
-    /// `site` is not an address.
+    /// `site` is not a URL.
     #[must_use]
     pub fn at_home_on(mut self, keyraft: &Keyraft, site: &str) -> Self {
         for home in [keyraft.url(), site] {
@@ -77,13 +77,13 @@ impl Agent {
         self
     }
 
-    /// The same, with headers in every request.
+    /// Adds headers to every request.
     #[must_use]
     pub fn saying(self, headers: HeaderMap) -> Self {
         Self { headers, ..self }
     }
 
-    /// Opens an address and follows redirects until a page comes or until they leave the server.
+    /// Opens a URL and follows redirects until a page is returned or they leave the server.
     ///
     /// # Errors
     /// No answer, or too many redirects.
@@ -99,7 +99,7 @@ impl Agent {
         self.go(Method::POST, form.action.clone(), &form.fields).await
     }
 
-    /// Opens an authorization request and signs in; returns the address that the client gets.
+    /// Opens an authorization request and signs in; returns the redirect URL that the client gets.
     ///
     /// # Errors
     /// The server does not send the browser back to the client.
@@ -109,10 +109,10 @@ impl Agent {
         Ok(answer.url)
     }
 
-    /// Opens an address that asks for a login, and signs in; returns the page behind it.
+    /// Opens a URL that requires a login, signs in, and returns the resulting page.
     ///
     /// # Errors
-    /// The server goes on asking.
+    /// The server keeps showing forms.
     pub async fn sign_in_to(&mut self, url: &str, person: &Person) -> Result<Answer> {
         let mut answer = self.open(url).await?;
         for _ in 0..4 {
@@ -130,7 +130,7 @@ impl Agent {
         bail!("not signed in: {} {}", answer.status, answer.body)
     }
 
-    /// Where an address is asked for: a server that has a public name listens elsewhere, as behind a proxy.
+    /// Maps a public URL to the one that the server listens on, as a proxy would.
     fn inside(&self, url: &Url) -> Result<Url> {
         let Some((name, place)) = &self.behind else { return Ok(url.clone()) };
         let rest = url.as_str().strip_prefix(name.as_str());
@@ -196,7 +196,7 @@ impl Agent {
 }
 
 impl Answer {
-    /// The first link of the page whose address holds `part`.
+    /// Returns the first link of the page whose URL contains `part`.
     ///
     /// # Errors
     /// There is none.

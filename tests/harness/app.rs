@@ -1,8 +1,8 @@
-//! An application with a web server of its own that signs people in with the `openidconnect` crate.
+//! An application with its own web server that signs users in with the `openidconnect` crate.
 //!
-//! It listens on 127.0.0.1 while the server is called `localhost`: for a browser they are different sites, so
-//! what only works within one site fails here. `/` says who is signed in; `/sign-in`, `/callback`, `/refresh`,
-//! `/sign-out` and `/backchannel-logout` do what their names say. Errors are shown as text, never hidden.
+//! It listens on 127.0.0.1 while the server is called `localhost`, so a browser treats them as different sites. `/`
+//! shows the signed-in user; the other routes are `/sign-in`, `/callback`, `/refresh`, `/sign-out` and
+//! `/backchannel-logout`. Errors are shown as text.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -35,7 +35,7 @@ use uuid::Uuid;
 
 use crate::realm::Realm;
 
-/// What the realm's discovery document says, with what the crate does not know by itself.
+/// The realm's discovery document, including fields that the crate does not define.
 pub type Metadata = ProviderMetadata<
     More,
     CoreAuthDisplay,
@@ -61,16 +61,16 @@ pub type Library = CoreClient<
     EndpointMaybeSet,
 >;
 
-/// Members of the discovery document beyond OpenID Connect Discovery.
+/// Fields of the discovery document beyond OpenID Connect Discovery.
 #[derive(Clone, Debug, serde::Deserialize, serde::Serialize)]
 pub struct More {
-    /// Where people sign out (RP-Initiated Logout 1.0 §2.1).
+    /// The logout endpoint (RP-Initiated Logout 1.0 §2.1).
     pub end_session_endpoint: Url,
-    /// Where tokens are looked at (RFC 8414 §2).
+    /// The introspection endpoint (RFC 8414 §2).
     pub introspection_endpoint: Url,
-    /// Where tokens are given back (RFC 8414 §2).
+    /// The revocation endpoint (RFC 8414 §2).
     pub revocation_endpoint: Url,
-    /// Where devices begin (RFC 8628 §4), if they may.
+    /// The device authorization endpoint (RFC 8628 §4), if offered.
     pub device_authorization_endpoint: Option<Url>,
 }
 
@@ -79,7 +79,7 @@ impl AdditionalProviderMetadata for More {}
 /// A relying party: the crate, set up by discovery.
 #[derive(Debug)]
 pub struct Rp {
-    /// What discovery said.
+    /// The discovery document.
     pub metadata: Metadata,
     /// The crate's client.
     pub library: Library,
@@ -90,7 +90,7 @@ impl Rp {
     /// Reads the realm's discovery document and sets up a client.
     ///
     /// # Errors
-    /// Discovery fails or says something else than the crate expects.
+    /// Discovery fails, or the crate rejects the document.
     pub async fn discover(
         realm: &Realm<'_>,
         client_id: &str,
@@ -131,17 +131,17 @@ impl Rp {
         (url, begun)
     }
 
-    /// Takes the browser's way back: redeems the code and verifies the ID token.
+    /// Handles the callback: redeems the code and verifies the ID token.
     ///
     /// # Errors
-    /// The state is another one, the code is refused, the ID token is not as it should be.
+    /// The state differs, the code is rejected, or the ID token is invalid.
     pub async fn finish(&self, callback: &Url, begun: Begun) -> Result<Tokens> {
         let query: HashMap<_, _> = callback.query_pairs().into_owned().collect();
         anyhow::ensure!(query.get("state") == Some(&begun.state), "another state: {callback}");
         if let Some(error) = query.get("error") {
             return Err(anyhow!("{error}"));
         }
-        // RFC 9207: an answer of another issuer is not taken.
+        // RFC 9207: a response from another issuer is rejected.
         if let Some(issuer) = query.get("iss") {
             anyhow::ensure!(*issuer == self.metadata.issuer().as_str(), "another issuer: {issuer}");
         }
@@ -170,7 +170,7 @@ impl Rp {
         fetch(self.http.clone(), request).await
     }
 
-    /// Where the browser goes to sign out.
+    /// Returns the logout URL for the browser.
     pub fn sign_out(&self, id_token: &str, back_to: &str) -> Url {
         let mut url = self.metadata.additional_metadata().end_session_endpoint.clone();
         url.query_pairs_mut()
@@ -180,7 +180,7 @@ impl Rp {
     }
 }
 
-/// What a client keeps between asking and being answered.
+/// The client's state between the authorization request and the callback.
 #[derive(Debug)]
 pub struct Begun {
     state: String,
@@ -188,10 +188,10 @@ pub struct Begun {
     verifier: PkceCodeVerifier,
 }
 
-/// What a client has after a login, verified.
+/// The verified tokens of a login.
 #[derive(Clone, Debug)]
 pub struct Tokens {
-    /// The whole answer.
+    /// The whole token response.
     pub response: CoreTokenResponse,
     /// The ID token as it came.
     pub id_token: String,
@@ -230,7 +230,7 @@ impl Tokens {
     }
 }
 
-/// The server cannot be asked.
+/// The server is unreachable.
 #[derive(Debug)]
 pub struct Unreachable(String);
 
@@ -278,11 +278,11 @@ fn in_words(
 /// An application with its own web server, known to a realm as a confidential client.
 #[derive(Debug)]
 pub struct App {
-    /// Its address, without a final slash.
+    /// Its URL, without a trailing slash.
     pub url: String,
     /// The secret it shares with the server.
     pub secret: String,
-    /// The id that the admin REST API knows it by.
+    /// Its id in the admin REST API.
     pub id: String,
     shop: Arc<Shop>,
     server: JoinHandle<()>,
@@ -299,7 +299,7 @@ struct Shop {
 }
 
 impl App {
-    /// Makes the client `name` in a realm, with further members of its representation, and starts its web server.
+    /// Creates the client `name` with further representation fields, and starts its web server.
     ///
     /// # Errors
     /// The server refuses the client, or discovery fails.
@@ -337,12 +337,12 @@ impl App {
         Ok(Self { url, secret, id, shop, server })
     }
 
-    /// The address that begins a login.
+    /// Returns the URL that starts a login.
     pub fn sign_in(&self) -> String {
         format!("{}/sign-in", self.url)
     }
 
-    /// Has the server tell this application when somebody signs out (Back-Channel Logout 1.0).
+    /// Registers the application for logout notifications (Back-Channel Logout 1.0).
     ///
     /// # Errors
     /// The server refuses.
@@ -380,7 +380,7 @@ fn page(name: &str, body: &str) -> Html<String> {
 }
 
 impl Shop {
-    /// The browser's ticket of this application: cookies know no ports, so its name is in the cookie's.
+    /// Returns the browser's session id. Cookies are not port-specific, so the cookie has the application's name.
     fn ticket(&self, headers: &HeaderMap) -> Option<String> {
         let cookies = headers.get(COOKIE)?.to_str().ok()?;
         let of_ours = |pair: &str| pair.strip_prefix(&self.name)?.strip_prefix('=').map(str::to_owned);
@@ -413,7 +413,7 @@ async fn sign_in(State(shop): State<Arc<Shop>>, Query(query): Query<HashMap<Stri
 }
 
 async fn callback(State(shop): State<Arc<Shop>>, Query(query): Query<HashMap<String, String>>) -> Response {
-    // A login that was over before it came here: begin again, as Keycloak's own adapters do.
+    // The login expired: restart it, as Keycloak's adapters do.
     if query.get("error").is_some_and(|error| error == "temporarily_unavailable") {
         return Redirect::to("/sign-in").into_response();
     }

@@ -1,7 +1,6 @@
 //! Chromium, driven through Debian's chromium-driver.
 //!
-//! Every browser has a profile of its own, which goes away with it. It is asked like a person would: by what is
-//! on the page, and with patience, because pages take their time.
+//! Every browser has its own temporary profile. Lookups use the page's content and wait for it to load.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -19,17 +18,17 @@ use crate::realm::Person;
 use crate::skip::skip;
 use crate::tools::find_program;
 
-/// How long a page may take.
+/// The time limit for a page.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// How often it is looked at meanwhile.
+/// The polling interval.
 const GLANCE: Duration = Duration::from_millis(40);
 
-/// What a browser's window is like.
+/// The settings of a browser window.
 #[derive(Clone, Copy, Debug)]
 pub struct Window {
     /// Width and height in CSS pixels.
     pub size: (u32, u32),
-    /// Whether the person prefers dark pages.
+    /// Whether the user prefers a dark colour scheme.
     pub dark: bool,
     /// Whether pages may run script.
     pub script: bool,
@@ -111,7 +110,7 @@ impl Browser {
         Ok(())
     }
 
-    /// What drives the browser, for what is not offered here.
+    /// Returns the underlying driver.
     ///
     /// # Panics
     /// Never: it is there until the end.
@@ -119,7 +118,7 @@ impl Browser {
         self.driver.as_ref().expect("the driver is there until the end")
     }
 
-    /// Opens an address.
+    /// Opens a URL.
     ///
     /// # Errors
     /// The page does not load.
@@ -127,7 +126,7 @@ impl Browser {
         self.driver().goto(url).await.with_context(|| format!("opening {url}"))
     }
 
-    /// The address that is shown.
+    /// Returns the current URL.
     ///
     /// # Errors
     /// The browser is gone.
@@ -138,7 +137,7 @@ impl Browser {
     /// The first element that a CSS selector finds, as soon as it is there.
     ///
     /// # Errors
-    /// It does not come; the error says what is on the page instead.
+    /// It does not appear; the error includes the page's text.
     pub async fn find(&self, css: &str) -> Result<WebElement> {
         match self.driver().query(By::Css(css)).wait(PATIENCE, GLANCE).first().await {
             Ok(element) => Ok(element),
@@ -157,12 +156,12 @@ impl Browser {
     /// The text of an element, as soon as it is there.
     ///
     /// # Errors
-    /// It does not come.
+    /// It does not appear.
     pub async fn text(&self, css: &str) -> Result<String> {
         Ok(self.find(css).await?.text().await?)
     }
 
-    /// All that the page says.
+    /// Returns the text of the page.
     ///
     /// # Errors
     /// The browser is gone.
@@ -170,7 +169,7 @@ impl Browser {
         Ok(self.driver().find(By::Css("body")).await?.text().await?)
     }
 
-    /// What a field holds.
+    /// Returns the value of a field.
     ///
     /// # Errors
     /// There is no such field.
@@ -188,8 +187,8 @@ impl Browser {
         field.send_keys(text).await.with_context(|| format!("typing into {css}"))
     }
 
-    /// Presses a button or follows a link that leads to another page, and waits until this one is gone: what is
-    /// looked for afterwards is never found on the page that was left.
+    /// Presses a button or follows a link, and waits until the current page is gone, so that later lookups never match
+    /// the old page.
     ///
     /// # Errors
     /// There is none, or it leads nowhere.
@@ -215,7 +214,7 @@ impl Browser {
         self.find(css).await?.click().await.with_context(|| format!("ticking {css}"))
     }
 
-    /// Waits until the address begins with `start`.
+    /// Waits until the URL begins with `start`.
     ///
     /// # Errors
     /// It does not.
@@ -238,7 +237,7 @@ impl Browser {
         Ok(self.driver().execute(script, Vec::new()).await?.json().clone())
     }
 
-    /// Fills in the sign-in page that is shown, with a one-time code if it is asked for.
+    /// Fills in the current sign-in page, and the OTP form if one follows.
     ///
     /// # Errors
     /// No such page.
@@ -272,7 +271,7 @@ impl Browser {
         Ok(self.driver().switch_to_window(tab).await?)
     }
 
-    /// A picture of the window, as PNG.
+    /// Takes a PNG screenshot of the window.
     ///
     /// # Errors
     /// The browser is gone.
@@ -288,7 +287,7 @@ impl Drop for Browser {
     fn drop(&mut self) {
         let Some(driver) = self.driver.take() else { return };
         let session = driver.handle().session_id().to_string();
-        // The driver's own ending needs a runtime that is not waiting for it; only an ended session cannot be left.
+        // The driver's own shutdown would deadlock the runtime. Leaking fails only if the session has already ended.
         let _ = driver.leak();
         if let Err(error) = end_session(self.port, &session) {
             crate::skip::say(&format!("a browser stays behind: {error}"));

@@ -1,4 +1,4 @@
-//! A certificate for servers of tests, signed by an authority that nobody knows unless told.
+//! A certificate for test servers, signed by a private CA.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-/// A server's certificate for `127.0.0.1` and `localhost`, its key, and who signed it.
+/// A server certificate for `127.0.0.1` and `localhost`, with its key and CA.
 #[derive(Debug)]
 pub struct Certificate {
     authority: String,
@@ -18,7 +18,7 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// Makes an authority and has it sign.
+    /// Creates a CA and a certificate signed by it.
     ///
     /// # Errors
     /// No key could be made.
@@ -42,7 +42,7 @@ impl Certificate {
         Ok(path)
     }
 
-    /// What a server accepts TLS with.
+    /// Returns a TLS acceptor with this certificate.
     ///
     /// # Errors
     /// The key does not fit.

@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, bail};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use uuid::Uuid;
 
-/// Lets this process, and what it starts from now on, have as many files open as the system allows: some begin with 1,024.
+/// Raises the open file limit of this process and its future children to the hard limit. Some systems default to 1,024.
 ///
 /// # Errors
 /// The system refuses.
@@ -34,14 +34,14 @@ impl Child {
     /// Makes an empty folder for a program called `name`.
     ///
     /// # Errors
-    /// What the file system refuses.
+    /// A file system error.
     pub fn folder(name: &str) -> Result<PathBuf> {
         let folder = std::env::temp_dir().join(format!("keyraft-test-{name}-{}", Uuid::new_v4().simple()));
         std::fs::create_dir_all(&folder).with_context(|| format!("making {}", folder.display()))?;
         Ok(folder)
     }
 
-    /// Starts `command`; what it says goes to `log` in `folder`, which is removed at the end.
+    /// Starts `command`. Its output goes to `log` in `folder`, which is removed at the end.
     ///
     /// # Errors
     /// The program cannot be started.
@@ -56,7 +56,7 @@ impl Child {
         Ok(Self { process, folder, name: name.to_owned(), log_start: 0 })
     }
 
-    /// Waits until `ready` says yes.
+    /// Waits until `ready` returns true.
     ///
     /// # Errors
     /// The program has ended, or is not ready after a minute; the error carries the end of its log.
@@ -74,7 +74,7 @@ impl Child {
         bail!("{} is not ready after a minute:\n{}", self.name, self.log())
     }
 
-    /// Ends the program without warning and starts `command` in its place; the log goes on.
+    /// Kills the program and starts `command` in its place, appending to the log.
     ///
     /// # Errors
     /// The program cannot be started.
@@ -83,10 +83,10 @@ impl Child {
         self.start_again(command)
     }
 
-    /// Ends the program without warning.
+    /// Kills the program.
     ///
     /// # Errors
-    /// What the kernel refuses.
+    /// An operating system error.
     pub fn kill(&mut self) -> Result<()> {
         self.process.kill()?;
         self.process.wait()?;
@@ -131,10 +131,10 @@ impl Child {
         Ok(())
     }
 
-    /// Has the program stand still, or go on.
+    /// Pauses or resumes the program.
     ///
     /// # Errors
-    /// What the kernel refuses.
+    /// An operating system error.
     pub fn freeze(&self, still: bool) -> Result<()> {
         let signal = if still { rustix::process::Signal::STOP } else { rustix::process::Signal::CONT };
         let id = rustix::process::Pid::from_raw(i32::try_from(self.process.id())?);
@@ -144,7 +144,7 @@ impl Child {
     /// Whether the program has ended by itself.
     ///
     /// # Errors
-    /// The kernel does not say.
+    /// An operating system error.
     pub fn has_ended(&mut self) -> Result<bool> {
         Ok(self.process.try_wait()?.is_some())
     }
@@ -189,7 +189,7 @@ impl Drop for Child {
 }
 
 impl Child {
-    /// Asks the program to end, so that it can end what it has started itself; insists after 5 seconds.
+    /// Asks the program to stop, so that it can stop its own children, and kills it after 5 seconds.
     fn end(&mut self) {
         if !matches!(self.process.try_wait(), Ok(None)) {
             return;
@@ -216,8 +216,7 @@ impl Child {
     }
 }
 
-/// Ports that no outgoing connection takes by itself: below what Linux, macOS and Windows give out for those, and below
-/// the node ports of Kubernetes.
+/// Ports below the ephemeral ranges of Linux, macOS and Windows, and below the node ports of Kubernetes.
 const PORTS: std::ops::Range<u16> = 20_000..30_000;
 
 /// A port of 127.0.0.1 that nothing listens on, and that was not given to another test of this process.
@@ -227,7 +226,7 @@ const PORTS: std::ops::Range<u16> = 20_000..30_000;
 pub fn free_port() -> Result<u16> {
     static NEXT: Mutex<Option<u16>> = Mutex::new(None);
     let mut next = NEXT.lock().unwrap_or_else(PoisonError::into_inner);
-    // Processes that run beside each other begin at places of their own.
+    // Concurrent processes start at different offsets.
     let first = match *next {
         Some(port) => port,
         None => PORTS.start + u16::try_from(std::process::id() % 100)? * 100,
@@ -240,10 +239,10 @@ pub fn free_port() -> Result<u16> {
     Ok(port)
 }
 
-/// So many ports of 127.0.0.1 that nothing listens on, no two the same.
+/// Returns `count` distinct free ports of 127.0.0.1.
 ///
 /// # Errors
-/// Not so many are free.
+/// Not enough ports are free.
 pub(crate) fn free_ports(count: usize) -> Result<Vec<u16>> {
     (0..count).map(|_| free_port()).collect()
 }

@@ -23,7 +23,7 @@ pub struct Database {
     relay: Option<Relay>,
 }
 
-/// Something between Keyraft and its database.
+/// A proxy between Keyraft and its database.
 #[derive(Debug)]
 enum Relay {
     Pooler(PgBouncer),
@@ -136,7 +136,7 @@ impl Database {
         Ok(())
     }
 
-    /// Keeps a copy of it as it is now. Nobody else may be connected.
+    /// Makes a backup copy. There must be no other connections.
     ///
     /// # Errors
     /// The server refuses.
@@ -144,7 +144,7 @@ impl Database {
         psql(&self.server, &format!("CREATE DATABASE {0}_copy TEMPLATE {0}", self.name)).map(drop)
     }
 
-    /// Puts the copy in its place.
+    /// Replaces the database with its backup copy.
     ///
     /// # Errors
     /// The server refuses; there is no copy.
@@ -153,7 +153,7 @@ impl Database {
         psql(&self.server, &format!("ALTER DATABASE {0}_copy RENAME TO {0}", self.name)).map(drop)
     }
 
-    /// Has it take no writes from now on, or take them again. Whoever is connected has to connect anew.
+    /// Makes the database read-only or writable again, and ends all connections.
     ///
     /// # Errors
     /// The server refuses.
@@ -170,13 +170,13 @@ impl Database {
         psql_command(&self.server, &format!("DROP DATABASE {} {option}", self.name))
     }
 
-    /// Where the server is.
+    /// Returns the server's address.
     pub fn upstream(&self) -> Upstream {
         let host = self.server.host_str().unwrap_or("127.0.0.1");
         Upstream::Tcp(host.to_owned(), self.server.port().unwrap_or(5432))
     }
 
-    /// Its address behind a proxy.
+    /// Returns the URL through a proxy.
     pub fn url_through(&self, proxy: &FaultProxy) -> String {
         self.url_at(proxy.port())
     }

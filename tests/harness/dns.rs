@@ -1,7 +1,6 @@
-//! A DNS server that knows one service, and says of it what a test wants.
+//! A DNS server for one service, whose answers the test controls.
 //!
-//! All nodes of a test share an address, so they are found by SRV records (RFC 2782): a host that every machine knows,
-//! and a port for each.
+//! All nodes of a test share an IP address, so they are found by SRV records (RFC 2782): `localhost` and one port each.
 
 use std::io;
 use std::net::SocketAddr;
@@ -11,14 +10,14 @@ use std::time::Duration;
 use tokio::net::UdpSocket;
 use tokio::task::JoinHandle;
 
-/// How the server answers.
+/// The server's behaviour.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Mood {
-    /// With these ports: all, some, none, or such that nobody listens at any more.
+    /// Answers with these ports, which may be complete, partial, empty or stale.
     Says(Vec<u16>),
-    /// "The server failed" (SERVFAIL).
+    /// Answers SERVFAIL.
     Fails,
-    /// With these ports, so much later.
+    /// Answers with these ports after a delay.
     Slow(Vec<u16>, Duration),
 }
 
@@ -31,13 +30,13 @@ pub struct Dns {
 }
 
 impl Dns {
-    /// The service that it knows.
+    /// The name of the service.
     pub const NAME: &str = "_keyraft._tcp.nodes.test.";
 
-    /// Says that nodes listen at these ports.
+    /// Starts a server that answers with these ports.
     ///
     /// # Errors
-    /// The kernel's refusal.
+    /// An operating system error.
     pub(crate) async fn start(ports: &[u16]) -> io::Result<Self> {
         let socket = Arc::new(UdpSocket::bind("127.0.0.1:0").await?);
         let (address, mood) = (socket.local_addr()?, Arc::new(Mutex::new(Mood::Says(ports.to_vec()))));
@@ -45,12 +44,12 @@ impl Dns {
         Ok(Self { address, mood, serving })
     }
 
-    /// Where it listens.
+    /// Returns the listening address.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Answers so from now on.
+    /// Changes the behaviour from now on.
     pub fn turn(&self, mood: Mood) {
         *self.mood.lock().unwrap_or_else(PoisonError::into_inner) = mood;
     }
@@ -72,7 +71,7 @@ async fn serve(socket: Arc<UdpSocket>, mood: Arc<Mutex<Mood>>) {
             if let Mood::Slow(_, pause) = mood {
                 tokio::time::sleep(pause).await;
             }
-            // Whoever asked may be gone.
+            // The client may be gone.
             let _ = socket.send_to(&answer, from).await;
         });
     }

@@ -1,8 +1,8 @@
-//! A proxy on every way between nodes, so that a test can cut one of them, in one direction or both.
+//! A proxy on every link between nodes, so that a test can cut a link in one or both directions.
 //!
-//! All nodes listen on one loopback address and each is reached through one port of the proxy's. Who is at the other
-//! end of a connection is asked of the kernel: the dialler's port leads to a socket, and the socket to a process.
-//! What cannot pass is held back as by a network that retransmits; it goes on when the way is whole again.
+//! All nodes listen on one loopback address, and each is reached through one proxy port. The source node is found
+//! through the kernel: the source port identifies a socket, and the socket a process. Blocked data is held back, as by
+//! TCP retransmission, and delivered when the link heals.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::roads::Roads;
 
-/// The ways between nodes, each known by its place.
+/// The links between nodes, which are identified by index.
 #[derive(Debug)]
 pub struct Edges {
     ports: Vec<u16>,
@@ -28,7 +28,7 @@ pub struct Edges {
 #[derive(Debug)]
 struct Shared {
     roads: watch::Sender<Roads>,
-    /// Where each node listens, and its process.
+    /// The port and process id of each node.
     nodes: Mutex<Vec<(u16, Option<u32>)>>,
 }
 
@@ -37,10 +37,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Edges {
-    /// In front of nodes that will listen on these ports.
+    /// Starts proxies for nodes that will listen on these ports.
     ///
     /// # Errors
-    /// The kernel's refusal.
+    /// An operating system error.
     pub(crate) async fn start(listens: &[u16]) -> io::Result<Self> {
         let nodes = listens.iter().map(|port| (*port, None)).collect();
         let shared =
@@ -54,24 +54,24 @@ impl Edges {
         Ok(edges)
     }
 
-    /// Where the others reach a node.
+    /// Returns the port at which other nodes reach a node.
     pub(crate) fn port(&self, place: usize) -> u16 {
         self.ports[place]
     }
 
-    /// That node is this process now.
+    /// Records a node's current process id.
     pub(crate) fn is_process(&self, place: usize, id: u32) {
         lock(&self.shared.nodes)[place].1 = Some(id);
     }
 
-    /// Nothing passes from one node to another any more; the other way stays as it is.
+    /// Blocks traffic from one node to another, in that direction only.
     pub fn cut(&self, from: usize, to: usize) {
         self.shared.roads.send_modify(|roads| {
             roads.cut.insert((from, to));
         });
     }
 
-    /// Nothing passes between a node and all others.
+    /// Isolates a node from all others.
     pub fn cut_off(&self, place: usize) {
         for other in (0..self.ports.len()).filter(|other| *other != place) {
             self.cut(place, other);
@@ -79,17 +79,17 @@ impl Edges {
         }
     }
 
-    /// Everything takes between so long and so long.
+    /// Delays all traffic by a random time in this range.
     pub fn delay(&self, least: Duration, most: Duration) {
         self.shared.roads.send_modify(|roads| roads.delay = Some((least, most)));
     }
 
-    /// So many of a hundred packets are lost, on every way.
+    /// Loses this percentage of packets on every link.
     pub fn lose(&self, percent: u8) {
         self.shared.roads.send_modify(|roads| roads.lost = percent.min(99));
     }
 
-    /// All ways are as they should be again.
+    /// Restores all links.
     pub fn heal(&self) {
         self.shared.roads.send_modify(|roads| *roads = Roads::default());
     }
@@ -127,11 +127,11 @@ async fn connection(shared: Arc<Shared>, dialler: TcpStream, to: usize) -> io::R
         (dialler.into_split(), acceptor.into_split());
     let there = carry(of_dialler, to_acceptor, from.map(|from| (from, to)), shared.roads.subscribe());
     let back = carry(of_acceptor, to_dialler, from.map(|from| (to, from)), shared.roads.subscribe());
-    // A side that has closed needs no answer: the other is told at once.
+    // When one side closes, the other is closed at once.
     tokio::select! { there = there => there, back = back => back }
 }
 
-/// Carries bytes one way until they end; a stranger's way is never cut.
+/// Forwards bytes in one direction until the end. Connections from unknown processes are never cut.
 async fn carry(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
@@ -146,7 +146,7 @@ async fn carry(
         loop {
             let read = from.read(&mut bytes).await?;
             let delay = delays.borrow().takes(read);
-            // What was sent later does not arrive earlier.
+            // Delays must not reorder data.
             last = last.max(Instant::now() + delay);
             if under_way.send((last, bytes[..read].to_vec())).await.is_err() || read == 0 {
                 return Ok::<_, io::Error>(());

@@ -1,7 +1,7 @@
 //! A network that fails on demand, between a server and its PostgreSQL.
 //!
-//! It knows just enough of the wire protocol (PostgreSQL documentation, chapter "Frontend/Backend Protocol") to
-//! tell statements and COMMIT apart: a typed message is a letter, its length, its body. It speaks no TLS.
+//! It parses just enough of the wire protocol (PostgreSQL documentation, chapter "Frontend/Backend Protocol") to
+//! distinguish statements from COMMIT: a typed message is a letter, its length and its body. It does not support TLS.
 
 // The path also holds where the store's tests include this file.
 #[path = "fault_proxy/cockroach.rs"]
@@ -25,7 +25,7 @@ use tokio::{
 
 use self::cockroach::{Session, Verdict};
 
-/// Where the database is.
+/// The address of the database.
 #[derive(Clone, Debug)]
 pub enum Upstream {
     /// Host and port.
@@ -34,12 +34,12 @@ pub enum Upstream {
     Unix(PathBuf),
 }
 
-/// What every connection meets.
+/// The condition that applies to all connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Weather {
     /// All passes.
     Clear,
-    /// Nothing passes, and nobody is told.
+    /// Traffic is blocked silently.
     Silent,
     /// Connections are reset, new ones as well.
     Broken,
@@ -61,7 +61,7 @@ impl Weather {
     }
 }
 
-/// The weather, and which connections are beyond it.
+/// The current condition and connection generation.
 #[derive(Clone, Copy, Debug)]
 struct Sky {
     weather: Weather,
@@ -69,7 +69,7 @@ struct Sky {
     era: u32,
 }
 
-/// Where something happens once.
+/// The point at which a one-time fault occurs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Point {
     /// At the next COMMIT.
@@ -78,14 +78,14 @@ pub enum Point {
     Statement(usize),
 }
 
-/// What happens there.
+/// A one-time fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The database does it; the connection is reset before its answer passes.
+    /// The database executes it, but the connection is reset before the response.
     LoseAnswer,
-    /// The connection is reset and the database never hears of it.
+    /// The connection is reset before the database receives it.
     LoseRequest,
-    /// The connection is reset, and the database hears of it this much later.
+    /// The connection is reset, and the database receives it after this delay.
     Late(Duration),
     /// It is answered with an error of this SQLSTATE, and not done.
     Refuse(&'static str),
@@ -112,7 +112,7 @@ impl FaultProxy {
     /// Listens on a free port.
     ///
     /// # Errors
-    /// The kernel's refusal.
+    /// An operating system error.
     pub async fn start(upstream: Upstream) -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let port = listener.local_addr()?.port();
@@ -133,12 +133,12 @@ impl FaultProxy {
         Ok(Self { port, shared, listening })
     }
 
-    /// Where it listens.
+    /// Returns the listening port.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Changes what all connections meet from now on.
+    /// Sets the condition of all connections.
     pub fn set(&self, weather: Weather) {
         self.shared.sky.send_modify(|sky| sky.weather = weather);
     }
@@ -148,7 +148,7 @@ impl FaultProxy {
         self.shared.sky.send_modify(|sky| sky.era += 1);
     }
 
-    /// Plans what happens once, after everything that was planned before.
+    /// Schedules a one-time fault after those already scheduled.
     pub fn at(&self, point: Point, fault: Fault) {
         lock(&self.shared.plan).push_back((point, fault));
     }
@@ -158,7 +158,7 @@ impl FaultProxy {
         lock(&self.shared.plan).is_empty()
     }
 
-    /// How many connections are open. Of stranded ones nobody can tell.
+    /// Returns the number of open connections, excluding stranded ones.
     pub fn connections(&self) -> usize {
         let era = self.shared.sky.borrow().era;
         let connections = lock(&self.shared.connections);
@@ -176,7 +176,7 @@ impl Drop for FaultProxy {
 }
 
 impl Shared {
-    /// What is planned for this message, if it is due.
+    /// Returns the scheduled fault for this message, if it is due.
     fn due(&self, message: &Message) -> Option<Fault> {
         let mut plan = lock(&self.plan);
         let (point, fault) = plan.front_mut()?;
@@ -368,7 +368,7 @@ async fn strike(
         }
         Fault::Late(pause) => {
             client.set_zero_linger()?;
-            // The client's half ends with the swap; the server hears the rest later.
+            // The swap ends the client's half; the server receives the rest later.
             let mut server = std::mem::replace(server, Box::new(tokio::io::empty()));
             tokio::spawn(async move {
                 sleep(pause).await;
@@ -391,7 +391,7 @@ async fn strike(
     }
 }
 
-/// What else belongs to a statement: it ends with Sync.
+/// Reads the remaining messages of a statement, up to Sync.
 async fn rest(client: &mut TcpStream, asked: &mut Vec<u8>) -> io::Result<Vec<Message>> {
     let mut messages = Vec::new();
     loop {
@@ -408,7 +408,7 @@ async fn rest(client: &mut TcpStream, asked: &mut Vec<u8>) -> io::Result<Vec<Mes
     }
 }
 
-/// Reads what the server says until it is ready for the next query; none of it passes.
+/// Reads and discards the server's messages until it is ready for the next query.
 async fn until_ready(server: &mut Box<dyn Stream>) -> io::Result<()> {
     let mut said = Vec::new();
     loop {

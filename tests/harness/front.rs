@@ -1,4 +1,4 @@
-//! What stands in front of several nodes in the world: one address, behind which now this node is and now that.
+//! A minimal load balancer: one address that forwards to the node that the test selects.
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,10 +20,10 @@ pub struct Front {
 }
 
 impl Front {
-    /// Listens, and leads nowhere yet.
+    /// Starts listening, without a target.
     ///
     /// # Errors
-    /// The kernel's refusal.
+    /// An operating system error.
     pub async fn start() -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let port = listener.local_addr()?.port();
@@ -37,7 +37,7 @@ impl Front {
                 let (to, holding) = (*of.borrow(), holding.clone());
                 let connection = tokio::spawn(async move {
                     if let Ok(mut node) = TcpStream::connect(("127.0.0.1", to)).await {
-                        // However it ends, both are told.
+                        // Both connections close however it ends.
                         let _ = carry(&mut stream, &mut node, holding).await;
                     }
                 });
@@ -47,18 +47,18 @@ impl Front {
         Ok(Self { port, to, held, connections, listening })
     }
 
-    /// The address in public, without a final slash.
+    /// Returns the public URL, without a trailing slash.
     pub fn url(&self) -> String {
         format!("http://localhost:{}", self.port)
     }
 
-    /// Leads to that port from now on; what is open is closed.
+    /// Forwards to this port from now on, and closes open connections.
     pub fn lead_to(&self, port: u16) {
         self.to.send_replace(port);
         self.close();
     }
 
-    /// Answers do not arrive any more, or do again. Questions do all the while.
+    /// Holds back or releases responses. Requests are always forwarded.
     pub fn hold(&self, held: bool) {
         self.held.send_replace(held);
     }
@@ -77,7 +77,7 @@ impl Drop for Front {
     }
 }
 
-/// Carries questions one way and answers the other, until either ends.
+/// Forwards requests and responses until either side closes.
 async fn carry(
     browser: &mut TcpStream,
     node: &mut TcpStream,

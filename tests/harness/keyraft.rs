@@ -108,7 +108,7 @@ impl Keyraft {
         }
     }
 
-    /// A server that runs already, and its administrator.
+    /// Connects to a running server as its administrator.
     ///
     /// # Errors
     /// There is no HTTP client.
@@ -126,7 +126,7 @@ impl Keyraft {
         })
     }
 
-    /// A server of this test's that listens at `url`, is called something else in public, and is kept by others.
+    /// Connects to a server of this test that listens at `url`, has another public URL, and is managed elsewhere.
     ///
     /// # Errors
     /// There is no HTTP client.
@@ -138,8 +138,8 @@ impl Keyraft {
 
     /// Starts `binary` with arguments and settings of the test's own, whatever `KEYRAFT_TEST_URL` says.
     ///
-    /// A `KC_HOSTNAME` among the settings that is a URL is what the server is called in public: addresses
-    /// below it are understood as the server's own.
+    /// If `KC_HOSTNAME` in the settings is a URL, it is the server's public URL, and URLs below it are treated as the
+    /// server's.
     ///
     /// # Errors
     /// It does not start; the error carries its log.
@@ -196,7 +196,7 @@ impl Keyraft {
         Ok(server)
     }
 
-    /// Ends the process without warning, as a power cut would, and starts it again on what it left.
+    /// Kills the process and restarts it on the same data.
     ///
     /// # Errors
     /// It does not start again, or it is not this test's server.
@@ -228,23 +228,23 @@ impl Keyraft {
         Some(self.process.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// The process id and the folder with the server's data; `None` for a server that was given.
+    /// Returns the process id and data folder; `None` for an external server.
     pub fn inside(&self) -> Option<(u32, PathBuf)> {
         let process = self.process()?;
         Some((process.child.id(), process.child.path().join("data")))
     }
 
-    /// What the server is called in public, where that is not where it listens; without a final slash.
+    /// Returns the public URL without a trailing slash, if it differs from the listening URL.
     pub fn public(&self) -> Option<&str> {
         self.public.as_deref()
     }
 
-    /// Whether this is Keyraft's own binary, whose pages have Keyraft's words, and not a server that was given.
+    /// Whether the server is Keyraft, with Keyraft's page texts, rather than an external server.
     pub fn is_own(&self) -> bool {
         self.process.is_some() || std::env::var_os("KEYRAFT_TEST_OWN").is_some()
     }
 
-    /// Where the server is, without a final slash.
+    /// Returns the server's URL, without a trailing slash.
     pub fn url(&self) -> &str {
         &self.base
     }
@@ -254,12 +254,12 @@ impl Keyraft {
         &self.http
     }
 
-    /// The whole log of the server; empty for a server that was given.
+    /// Returns the whole log; empty for an external server.
     pub fn whole_log(&self) -> String {
         self.process().map(|process| process.child.whole_log()).unwrap_or_default()
     }
 
-    /// The end of the server's log; empty for a server that was given.
+    /// Returns the end of the log; empty for an external server.
     pub fn log(&self) -> String {
         self.process().map(|process| process.child.log()).unwrap_or_default()
     }
@@ -279,7 +279,7 @@ impl Keyraft {
         Ok(made)
     }
 
-    /// A realm that is not there yet: somebody else's program will make it.
+    /// Returns a handle for a realm that another program will create.
     pub fn realm_to_be(&self, name: &str) -> Realm<'_> {
         let name = match self.process {
             Some(_) => name.to_owned(),
@@ -328,10 +328,10 @@ impl Keyraft {
         Ok(self.admin(Method::GET, path, None).await?.json().await?)
     }
 
-    /// A token of the administrator's.
+    /// Returns an access token of the administrator.
     ///
     /// # Errors
-    /// The server refuses him.
+    /// The login fails.
     pub async fn token(&self) -> Result<String> {
         let mut kept = self.token.lock().await;
         if let Some((token, since)) = kept.as_ref()
@@ -366,7 +366,7 @@ impl Drop for Keyraft {
     }
 }
 
-/// Adds the members of `more` to `object`, over those that are there.
+/// Adds the fields of `more` to `object`, replacing existing ones.
 pub(crate) fn merge(object: &mut Value, more: Value) {
     if let (Value::Object(object), Value::Object(more)) = (object, more) {
         object.extend(more);

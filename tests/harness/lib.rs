@@ -1,8 +1,8 @@
-//! What tests of the binary share: a server of their own, realms, people, applications and tools.
+//! The shared test harness: servers, realms, users, applications and tools.
 //!
-//! Nothing here knows the inside of Keyraft: a server is set up by the admin REST API and judged by what it
-//! answers. `KEYRAFT_TEST_URL` names a running server (administrator `admin`, password `admin`) instead of the
-//! binary; its realms get names that are used once and are removed afterwards.
+//! The harness uses only public interfaces: it configures a server through the admin REST API and checks its responses.
+//! `KEYRAFT_TEST_URL` names a running server (administrator `admin`, password `admin`) to use instead of the binary;
+//! realms then get unique names and are removed afterwards.
 
 #![expect(
     clippy::disallowed_methods,

@@ -1,4 +1,4 @@
-//! Whether what was seen of one key could have happened one after the other.
+//! A linearizability checker for histories of single keys.
 //!
 //! An operation takes effect at one moment between its beginning and its end (Herlihy and Wing, "Linearizability",
 //! 1990). One that was never answered may take effect at any time after it began, or never. The search goes
@@ -8,39 +8,39 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-/// What was done to a key. A key holds a number, 0 at first.
+/// An operation on a key. A key holds a number, initially 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Did {
     /// The number was set.
     Write(u64),
-    /// The number was seen.
+    /// The number was read.
     Read(u64),
-    /// What is there once was taken: 0 became 1.
+    /// A single-use value was consumed: 0 became 1.
     Took,
-    /// It was refused, because it had been taken.
+    /// A single-use value was rejected because it had been consumed.
     Refused,
 }
 
 /// An operation as its caller saw it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Seen {
-    /// Of what.
+    /// The key.
     pub key: String,
-    /// At which node.
+    /// The index of the node.
     pub place: usize,
-    /// What; of one that was not answered, what it would have done.
+    /// The operation; without a response, its intended effect.
     pub did: Did,
-    /// When it was asked, in microseconds.
+    /// The time of the request, in microseconds.
     pub from: u64,
-    /// When it was answered; `None`: never.
+    /// The time of the response, if there was one.
     pub until: Option<u64>,
 }
 
-/// The first key, in their order, of which what was seen cannot have happened; with all that was seen of it.
+/// Returns the first key whose history is not linearizable, with that history.
 pub fn violation(history: &[Seen]) -> Option<(String, Vec<Seen>)> {
     let mut keys: BTreeMap<&str, Vec<Seen>> = BTreeMap::new();
     for seen in history {
-        // Who was not told what he read knows nothing.
+        // A read without a response gives no information.
         if seen.until.is_some() || !matches!(seen.did, Did::Read(_) | Did::Refused) {
             keys.entry(&seen.key).or_default().push(seen.clone());
         }
@@ -51,7 +51,7 @@ pub fn violation(history: &[Seen]) -> Option<(String, Vec<Seen>)> {
     })
 }
 
-/// Whether these, of one key and in the order of their beginnings, can have happened.
+/// Whether the operations of one key, sorted by start time, are linearizable.
 fn is_linear(seen: &[Seen]) -> bool {
     let mut been: BTreeSet<(Vec<u64>, u64)> = BTreeSet::new();
     let mut open = vec![(vec![0_u64; seen.len().div_ceil(64)], 0)];
@@ -74,13 +74,13 @@ fn is_linear(seen: &[Seen]) -> bool {
     false
 }
 
-/// Whether one of those that are left read a number that none of them brings back: then no order leads on from its end.
+/// Whether a remaining operation read a value that no remaining one writes again, so that overwriting it is a dead end.
 fn is_missed(mut left: impl Iterator<Item = Did> + Clone, value: u64) -> bool {
     left.clone().any(|did| did == Did::Read(value))
         && !left.any(|did| did == Did::Write(value) || (did == Did::Took && value == 1))
 }
 
-/// What the key holds afterwards; `None`: it cannot have been then.
+/// Returns the value after an operation, or `None` if the operation is impossible at this value.
 fn after(did: Did, value: u64) -> Option<u64> {
     match did {
         Did::Write(new) => Some(new),

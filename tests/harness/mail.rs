@@ -1,7 +1,6 @@
 //! An SMTP server that keeps what it is sent (RFC 5321, as far as a client needs it).
 //!
-//! It listens on a port of its own, believes any password and remembers which was given, and hands messages out
-//! decoded: tests read what a person would read.
+//! It listens on a free port, accepts and records any password, and returns messages decoded.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -17,7 +16,7 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::certificate::Certificate;
 
-/// How long a message may take.
+/// The time limit for a message to arrive.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// A message as it arrived.
@@ -29,7 +28,7 @@ pub struct Mail {
     pub from: String,
     /// The receivers of the envelope.
     pub to: Vec<String>,
-    /// What the client signed in with, decoded; empty when it did not.
+    /// The client's decoded credentials; empty if it did not authenticate.
     pub login: String,
     /// Whether it came under TLS.
     pub secret: bool,
@@ -88,7 +87,7 @@ impl Mail {
 }
 
 impl Mailbox {
-    /// Starts a server on a free port, which knows nothing of TLS.
+    /// Starts a server without TLS on a free port.
     ///
     /// # Errors
     /// There is no port.
@@ -121,7 +120,7 @@ impl Mailbox {
             while let Ok((stream, _)) = listener.accept().await {
                 let (wire, kept) = (wire.clone(), Arc::clone(&kept));
                 tokio::spawn(async move {
-                    // A client that hangs up has said what it had to say.
+                    // A client may disconnect at any time.
                     let _ = wire.serve(stream, &kept).await;
                 });
             }
@@ -129,7 +128,7 @@ impl Mailbox {
         Ok(Self { port, mails, task })
     }
 
-    /// Where it listens, on this machine.
+    /// Returns the listening port.
     pub fn port(&self) -> u16 {
         self.port
     }
@@ -169,7 +168,7 @@ impl Drop for Mailbox {
     }
 }
 
-/// What a server does about TLS.
+/// The server's TLS mode.
 #[derive(Clone)]
 enum Wire {
     Clear,

@@ -20,48 +20,48 @@ use crate::keyraft::Keyraft;
 use crate::visitor::{ADMINISTRATOR, PASSWORD, Visitor};
 use node::Node;
 
-/// What all nodes are called in public.
+/// The public URL of all nodes.
 const PUBLIC: &str = "http://localhost:8080";
 /// The file that says how far a node's clock is off.
 const CLOCK: &str = "clock";
 /// Waiting longer than this means that something is wrong, however busy the machine.
 const LATEST: Duration = Duration::from_mins(3);
 
-/// When the silence of a node counts.
+/// The speed of failure detection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Silence {
-    /// As it does by default: rows about failover.
+    /// The default timeouts, for failover tests.
     Usual,
-    /// Some times later, so that a busy machine is not taken for a dead one.
+    /// Longer timeouts, so that a busy machine is not taken for a dead node.
     Late,
 }
 
-/// What nodes a test wants.
+/// The cluster configuration of a test.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "what a test wants besides the nodes, each by itself")]
 pub struct Setup {
-    /// How many form the cluster.
+    /// The number of initial nodes.
     pub count: usize,
-    /// How many more there may be later; they do not run at first.
+    /// The number of spare nodes, which are not started at first.
     pub spare: usize,
-    /// Whether there is a proxy on every way between them.
+    /// Whether there is a proxy on every link between nodes.
     pub edges: bool,
-    /// Whether there is a network on the way to the database that fails on demand, each node's by itself.
+    /// Whether each node reaches the database through its own fault proxy.
     pub weather: bool,
-    /// Whether nodes find each other by DNS, of a server that answers as it is told: see [`Nodes::dns`].
+    /// Whether nodes find each other through a controllable DNS server: see [`Nodes::dns`].
     pub dns: bool,
     /// Whether the nodes' clocks can be set: see [`Nodes::step_clock`].
     pub clocks: bool,
     /// The host at which the nodes reach each other.
     pub peer_host: &'static str,
-    /// When silence counts.
+    /// The speed of failure detection.
     pub silence: Silence,
     /// Further settings of all nodes.
     pub settings: Vec<(String, String)>,
 }
 
 impl Setup {
-    /// Three nodes, patient ones, with nothing between them.
+    /// Three nodes with long timeouts and no proxies.
     pub fn three() -> Self {
         Self {
             count: 3,
@@ -100,7 +100,7 @@ pub struct Nodes {
 }
 
 impl Nodes {
-    /// Starts so many nodes at once and waits until all are ready; `None` where there is no PostgreSQL.
+    /// Starts `count` nodes at once and waits until all are ready; `None` without PostgreSQL.
     ///
     /// # Errors
     /// One does not start; the error carries its log.
@@ -108,7 +108,7 @@ impl Nodes {
         Self::start_as(binary, &Setup { count, ..Setup::three() }).await
     }
 
-    /// As [`Nodes::start`], with a network on the way to the database that fails on demand.
+    /// Like [`Nodes::start`], with fault proxies in front of the database.
     ///
     /// # Errors
     /// As [`Nodes::start`].
@@ -116,7 +116,7 @@ impl Nodes {
         Self::start_as(binary, &Setup { count, weather: true, ..Setup::three() }).await
     }
 
-    /// Starts nodes as they are wanted and waits until all are ready; `None` where there is no PostgreSQL.
+    /// Starts the configured nodes and waits until all are ready; `None` without PostgreSQL.
     ///
     /// # Errors
     /// One does not start; the error carries its log.
@@ -129,7 +129,7 @@ impl Nodes {
         }
         let url =
             |place| proxies.get(place).map_or_else(|| database.url(), |proxy| database.url_through(proxy));
-        // For the others, for people and for health.
+        // Cluster, HTTP and management ports.
         let free = free_ports(3 * all)?;
         let (ports, doors) = free.split_at(all);
         let edges = if setup.edges { Some(Edges::start(ports).await?) } else { None };
@@ -168,10 +168,10 @@ impl Nodes {
         }
     }
 
-    /// The ways between the nodes.
+    /// Returns the links between the nodes.
     ///
     /// # Panics
-    /// There is no proxy on them.
+    /// The links have no proxies.
     pub fn edges(&self) -> &Edges {
         self.edges.as_ref().expect("there are proxies")
     }
@@ -181,31 +181,31 @@ impl Nodes {
         &self.database
     }
 
-    /// Changes what all nodes meet on the way to their database.
+    /// Sets the condition of all nodes' database connections.
     ///
     /// # Panics
-    /// There is nothing on the way.
+    /// There are no fault proxies.
     pub fn weather(&self, weather: Weather) {
         (0..self.members.len()).for_each(|place| self.weather_at(place, weather));
     }
 
-    /// Changes what one node meets on the way to the database.
+    /// Sets the condition of one node's database connections.
     ///
     /// # Panics
-    /// There is nothing on the way.
+    /// There are no fault proxies.
     pub fn weather_at(&self, place: usize, weather: Weather) {
         self.proxies[place].set(weather);
     }
 
-    /// The DNS server that the nodes ask for each other.
+    /// Returns the DNS server used for peer discovery.
     ///
     /// # Panics
-    /// They do not ask any.
+    /// The nodes do not use DNS.
     pub fn dns(&self) -> &Dns {
         self.dns.as_ref().expect("there is a DNS server")
     }
 
-    /// A node as the server that it is.
+    /// Returns a handle for one node's server.
     ///
     /// # Errors
     /// There is no HTTP client.
@@ -213,7 +213,7 @@ impl Nodes {
         Keyraft::of_this_test(&self.members[place].url, &self.public, (ADMINISTRATOR, PASSWORD))
     }
 
-    /// The server that all nodes are together, as the world reaches it: `KC_HOSTNAME` among their settings.
+    /// Returns a handle for the whole cluster at its public URL, `KC_HOSTNAME`.
     ///
     /// # Errors
     /// There is no HTTP client.
@@ -221,7 +221,7 @@ impl Nodes {
         Keyraft::of_this_test(&self.public, &self.public, (ADMINISTRATOR, PASSWORD))
     }
 
-    /// Has what stands in front lead to a node.
+    /// Points the load balancer at a node.
     ///
     /// # Errors
     /// Never: a node has a port.
@@ -231,7 +231,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// How many there were at first.
+    /// Returns the number of initial nodes.
     pub fn count(&self) -> usize {
         self.count
     }
@@ -256,10 +256,10 @@ impl Nodes {
         bail!("{} is not ready:\n{}", node.name, self.end_of_log(place))
     }
 
-    /// Ends a node without warning.
+    /// Kills a node.
     ///
     /// # Errors
-    /// What the kernel refuses.
+    /// An operating system error.
     pub fn kill(&mut self, place: usize) -> Result<()> {
         self.members[place].runs = false;
         self.members[place].child()?.kill()
@@ -284,18 +284,18 @@ impl Nodes {
         Ok(())
     }
 
-    /// Has a node stand still, or go on.
+    /// Pauses or resumes a node.
     ///
     /// # Errors
-    /// What the kernel refuses.
+    /// An operating system error.
     pub fn freeze(&mut self, place: usize, still: bool) -> Result<()> {
         self.members[place].child()?.freeze(still)
     }
 
-    /// Waits until a node has ended by itself, and says what it wrote last.
+    /// Waits until a node exits by itself, and returns the end of its log.
     ///
     /// # Errors
-    /// It goes on.
+    /// It keeps running.
     pub async fn until_ended(&mut self, place: usize) -> Result<String> {
         let began = Instant::now();
         while !self.members[place].child()?.has_ended()? {
@@ -318,13 +318,13 @@ impl Nodes {
         self.members[place].command.env_remove(name);
     }
 
-    /// A setting of a node, where it has been told one.
+    /// Returns a setting of a node, if set.
     pub fn setting(&self, place: usize, name: &str) -> Option<String> {
         let mut settings = self.members[place].command.get_envs().filter(|(known, _)| *known == name);
         settings.next().and_then(|(_, value)| Some(value?.to_str()?.to_owned()))
     }
 
-    /// Has a node listen elsewhere, from its next start on; where.
+    /// Assigns a node another cluster port from its next start on, and returns the new address.
     ///
     /// # Errors
     /// No port is free.
@@ -335,10 +335,10 @@ impl Nodes {
         Ok(format!("127.0.0.1:{port}"))
     }
 
-    /// Has a node's wall clock be so many milliseconds off, from now on.
+    /// Offsets a node's wall clock by this many milliseconds.
     ///
     /// # Errors
-    /// What the file system refuses.
+    /// A file system error.
     pub fn step_clock(&self, place: usize, millis: i64) -> Result<()> {
         let (file, part) = (self.folder(place).join(CLOCK), self.folder(place).join("clock.part"));
         std::fs::write(&part, millis.to_string())?;
@@ -350,7 +350,7 @@ impl Nodes {
         &self.members[place].name
     }
 
-    /// Where a node keeps what it holds of the cluster.
+    /// Returns a node's cluster data folder.
     pub fn data(&self, place: usize) -> PathBuf {
         self.members[place].data.join("cluster")
     }
@@ -360,10 +360,10 @@ impl Nodes {
         &self.members[place].folder
     }
 
-    /// Where a node listens for the others.
+    /// Returns a node's cluster port.
     ///
     /// # Panics
-    /// Never: it was told.
+    /// Never: the port is always set.
     pub fn cluster_port(&self, place: usize) -> u16 {
         let port = self.setting(place, "KEYRAFT_CLUSTER_PORT").and_then(|port| port.parse().ok());
         port.expect("a node was told its port")
@@ -377,10 +377,10 @@ impl Nodes {
         Ok(self.members[place].child()?.id())
     }
 
-    /// Ends a node without warning, unless it has ended by itself.
+    /// Kills a node unless it has exited.
     ///
     /// # Errors
-    /// What the kernel refuses.
+    /// An operating system error.
     pub fn kill_if_running(&mut self, place: usize) -> Result<()> {
         self.members[place].runs = false;
         let child = self.members[place].child()?;
@@ -412,18 +412,18 @@ impl Nodes {
         self.members[place].child.as_ref().map(Child::log).unwrap_or_default()
     }
 
-    /// Takes away what a node that was ended holds of the cluster.
+    /// Deletes the cluster data of a stopped node.
     ///
     /// # Errors
-    /// What the file system refuses.
+    /// A file system error.
     pub fn wipe(&self, place: usize) -> Result<()> {
         Ok(std::fs::remove_dir_all(self.data(place))?)
     }
 
-    /// What `keyraft cluster …` says on the machine of a node.
+    /// Runs `keyraft cluster …` with a node's settings and returns its output.
     ///
     /// # Errors
-    /// It fails, with what it says.
+    /// The command fails; the error carries its output.
     pub fn command(&self, place: usize, arguments: &[&str]) -> Result<String> {
         let node = &self.members[place];
         let mut command = Command::new(node.command.get_program());
@@ -440,10 +440,10 @@ impl Nodes {
         Ok(String::from_utf8(said.stdout)?)
     }
 
-    /// As [`Nodes::command`], as soon as the node can be asked.
+    /// Like [`Nodes::command`], but retries until the node is reachable.
     ///
     /// # Errors
-    /// It cannot be asked in time, or refuses.
+    /// The node is not reachable in time, or the command fails.
     pub async fn until_said(&self, place: usize, arguments: &[&str]) -> Result<String> {
         let began = Instant::now();
         loop {
@@ -454,7 +454,7 @@ impl Nodes {
         }
     }
 
-    /// The cluster as a node that runs tells it.
+    /// Returns the cluster status as a running node reports it.
     ///
     /// # Errors
     /// The node does not answer.
@@ -462,7 +462,7 @@ impl Nodes {
         Ok(serde_json::from_str(&self.command(place, &["status", "--json"])?)?)
     }
 
-    /// Waits until the status as a node tells it is as it should be.
+    /// Waits until a node's cluster status satisfies a condition.
     ///
     /// # Errors
     /// It does not become so in time.
@@ -481,10 +481,10 @@ impl Nodes {
         bail!("{what}: not in {LATEST:?}: {last:#}\n{}", self.end_of_log(place))
     }
 
-    /// The place of the leader, as the first node that runs knows it.
+    /// Returns the index of the leader, according to the first running node.
     ///
     /// # Errors
-    /// No node knows one.
+    /// No leader is known.
     pub async fn leader(&self) -> Result<usize> {
         let asked = self.members.iter().position(|node| node.runs).context("no node runs")?;
         let status = self.until(asked, "a leader is known", |status| status["leader"].is_string()).await?;
@@ -498,7 +498,7 @@ impl Nodes {
         Visitor { http: self.http.clone(), urls: of(|node| &node.url), healths: of(|node| &node.health) }
     }
 
-    /// What a node tells of itself in numbers.
+    /// Returns a node's metrics.
     ///
     /// # Errors
     /// It does not answer.

@@ -1,4 +1,4 @@
-//! The other side of one-time codes: an authenticator app (RFC 6238, SHA-1, 6 digits, 30 seconds).
+//! An authenticator app for tests (RFC 6238, SHA-1, 6 digits, 30 seconds).
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -1,4 +1,4 @@
-//! A realm of a test's own, and the people in it.
+//! A test's realm and its users.
 
 use anyhow::{Context as _, Result};
 use http::Method;
@@ -14,7 +14,7 @@ pub struct Realm<'a> {
     name: String,
 }
 
-/// Somebody who can sign in.
+/// A user who can sign in.
 #[derive(Clone, Debug)]
 pub struct Person {
     /// The user's id.
@@ -23,7 +23,7 @@ pub struct Person {
     pub name: String,
     /// The password.
     pub password: String,
-    /// The shared secret of the one-time codes, as authenticator apps take it (base32); empty without codes.
+    /// The OTP secret in base32; empty if the user has no OTP.
     pub otp_secret: String,
 }
 
@@ -47,7 +47,7 @@ impl<'a> Realm<'a> {
         format!("{}/realms/{}", self.keyraft.url(), self.name)
     }
 
-    /// The address of an `OpenID` Connect endpoint: `token`, `auth`, `userinfo`, …
+    /// Returns the URL of an `OpenID` Connect endpoint: `token`, `auth`, `userinfo`, …
     pub fn endpoint(&self, name: &str) -> String {
         format!("{}/protocol/openid-connect/{name}", self.issuer())
     }
@@ -65,7 +65,7 @@ impl<'a> Realm<'a> {
         self.person_with(name, json!({})).await
     }
 
-    /// Makes a user with further members of the representation.
+    /// Creates a user with further representation fields.
     ///
     /// # Errors
     /// The server refuses.
@@ -74,12 +74,12 @@ impl<'a> Realm<'a> {
         self.make(name, password, String::new(), vec![], more).await
     }
 
-    /// Makes a user who is asked for a one-time code after the password.
+    /// Creates a user with a password and an OTP.
     ///
     /// # Errors
     /// The server refuses.
     pub async fn person_with_codes(&self, name: &str) -> Result<Person> {
-        let secret = "it is twenty chars.."; // kept as text: the original takes a secret without encoding so
+        let secret = "it is twenty chars.."; // a plain string, which is how Keycloak stores a secret without an encoding
         let otp = json!({
             "type": "otp", "userLabel": "phone",
             "secretData": json!({ "value": secret }).to_string(),
@@ -110,7 +110,7 @@ impl<'a> Realm<'a> {
         Ok(Person { id, name: name.to_owned(), password, otp_secret: otp })
     }
 
-    /// Makes a client; returns the id that the admin REST API knows it by.
+    /// Creates a client and returns its id in the admin REST API.
     ///
     /// # Errors
     /// The server refuses.

@@ -1,30 +1,28 @@
-//! How the ways between nodes are: cut, slow, or losing what passes.
+//! The state of the links between nodes: cut, slow or lossy.
 //!
-//! A packet that is lost is one that comes late, with everything behind it: that is what a loss is to whoever reads from
-//! a connection.
+//! A lost packet is modelled as a delay of it and all that follows, which is how loss appears to a TCP reader.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How the ways are.
+/// The state of all links.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Roads {
     /// From, to.
     pub(crate) cut: BTreeSet<(usize, usize)>,
-    /// How long everything takes, at least and at most.
+    /// The minimum and maximum delay.
     pub(crate) delay: Option<(Duration, Duration)>,
-    /// How many packets of a hundred are lost.
+    /// The percentage of lost packets.
     pub(crate) lost: u8,
 }
 
-/// After this a packet that was not acknowledged is sent again; after twice that once more, and so on. Linux waits for no
-/// less.
+/// The first retransmission timeout, which doubles each time. This is Linux's minimum.
 const AGAIN: Duration = Duration::from_millis(200);
 /// Bytes of a packet.
 const PACKET: usize = 1_448;
 
 impl Roads {
-    /// How long it takes until so many bytes have arrived, whatever is lost of them.
+    /// Returns the time until `bytes` have arrived, including retransmissions.
     pub(crate) fn takes(&self, bytes: usize) -> Duration {
         let under_way = self.delay.map_or(Duration::ZERO, |(least, most)| between(least, most));
         let late = (0..bytes.div_ceil(PACKET)).map(|_| self.sent_again(AGAIN)).max();

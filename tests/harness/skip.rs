@@ -1,4 +1,4 @@
-//! A test that cannot run here says so; it never passes in silence.
+//! Reports tests that cannot run here, so that they never pass silently.
 
 use std::io::Write as _;
 
@@ -12,6 +12,6 @@ pub fn skip(why: &str) {
 
 /// Writes a line past the test runner's capture.
 pub(crate) fn say(line: &str) {
-    // A closed standard error leaves nobody to tell.
+    // A closed standard error cannot be reported.
     let _ = writeln!(std::io::stderr(), "{line}");
 }

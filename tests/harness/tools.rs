@@ -11,14 +11,14 @@ static FETCHING: Mutex<()> = Mutex::new(());
 
 /// The folder of the suites, `tests/` in the source tree.
 pub fn folder() -> PathBuf {
-    // As cargo says now, of whichever package it tests: what it has built in another checkout it may run in this one.
+    // Read at run time, because cargo may run a binary here that it built in another checkout.
     let here = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
     let here = Path::new(&here);
     // Every package lies two folders down.
     here.ancestors().nth(2).unwrap_or(here).join("tests")
 }
 
-/// Where fetched packages go; never the source tree.
+/// Returns the folder for fetched packages, which is never in the source tree.
 fn fetched(name: &str) -> Result<PathBuf> {
     let target = match std::env::var_os("CARGO_TARGET_DIR") {
         Some(target) => PathBuf::from(target),
@@ -51,7 +51,7 @@ pub(crate) fn postgres_program(name: &str) -> Result<PathBuf> {
 /// Returns the folder that holds `node_modules`; nothing is fetched when the lockfile is the one fetched last.
 ///
 /// # Errors
-/// `npm` fails; the error carries what it said.
+/// `npm` fails; the error carries its output.
 pub fn node_modules(name: &str, source: &Path) -> Result<PathBuf> {
     let _one = FETCHING.lock().unwrap_or_else(PoisonError::into_inner);
     let to = fetched(&format!("node-{name}"))?;

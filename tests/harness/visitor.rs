@@ -1,4 +1,4 @@
-//! Somebody who uses the nodes of a cluster: the administrator, at one node or another.
+//! A client that signs the administrator in at any node of a cluster.
 
 use anyhow::{Context as _, Result};
 use reqwest::Client;
@@ -8,18 +8,18 @@ use serde_json::Value;
 pub(crate) const ADMINISTRATOR: &str = "admin";
 pub(crate) const PASSWORD: &str = "4fT0v9zLk2QmXw7R";
 
-/// Somebody who uses the nodes.
+/// A client of the cluster's nodes.
 #[derive(Clone, Debug)]
 pub struct Visitor {
     pub(crate) http: Client,
     /// One for each node.
     pub(crate) urls: Vec<String>,
-    /// Where each says whether it is ready.
+    /// The readiness URL of each node.
     pub(crate) healths: Vec<String>,
 }
 
 impl Visitor {
-    /// How many nodes there are.
+    /// Returns the number of nodes.
     pub fn count(&self) -> usize {
         self.urls.len()
     }

@@ -1,4 +1,4 @@
-//! The suite proves that it can fail before it says that nothing differs.
+//! Self-checks that show that the comparison can fail, run before the suite.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use crate::lists::{List, Subject};
 use crate::pattern::Place;
 use crate::report::{Lists, Verdict};
 
-/// Every sentence must hold.
+/// Runs all self-checks.
 pub(crate) fn run() -> Result<()> {
     let place = Place { base: "http://localhost:1".into(), host: "localhost:1".into() };
     let id = "0d7f1c4e-6f3a-4d6b-9c55-0a1b2c3d4e5f";
@@ -70,7 +70,7 @@ fn differ(place: &Place, ordered: bool, expected: &Value, got: &Value) -> bool {
     !comparison.found.is_empty()
 }
 
-/// An error page with `cookie` and a header too many, judged against one that says what is wrong.
+/// Compares an error page with `cookie` and an extra header against a recording that has an error message.
 fn answers(place: &Place, cookie: &str) -> Vec<Difference> {
     let mut headers = vec![
         ("content-type".to_owned(), "text/html".to_owned()),
@@ -109,7 +109,7 @@ fn unreplayable(fact: &str) -> Verdict {
     verdict_by(list("n = \"1\""), List::parse(&rule, "a list"))
 }
 
-/// On a status that differs, of exchange 7.
+/// Returns the verdict on a differing status of exchange 7.
 fn verdict_by(differences: Result<List>, unreplayable: Result<List>) -> Verdict {
     let (Ok(differences), Ok(pending), Ok(unreplayable)) = (differences, list("n = \"1\""), unreplayable)
     else {

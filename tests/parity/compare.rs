@@ -1,4 +1,4 @@
-//! Where an answer differs from the recorded one, fact by fact.
+//! Finds the differences between a response and its recording, fact by fact.
 //!
 //! Values are compared as patterns. The order of keys counts only where it is documented (token
 //! answers, discovery); scopes are sets of words; lists of names are sets; lists of objects inside
@@ -22,7 +22,7 @@ pub(crate) struct Difference {
 }
 
 impl Difference {
-    /// Whether it is about an answer's status, of the exchange itself or of one on the way to it.
+    /// Whether it concerns the status of the exchange itself or of an intermediate response.
     pub(crate) fn is_status(&self) -> bool {
         self.fact == "status" || self.fact.ends_with(".status") && !self.fact.contains("body.")
     }
@@ -90,7 +90,7 @@ impl<'a> Comparison<'a> {
                 None => self.differ(&path, short(value), "(missing)"),
             }
         }
-        // Ids that were drawn became one key in the recording, however many there were.
+        // Random ids were folded into one key in the recording.
         let folded = |key: &str| expected.keys().any(|e| e.contains("{{") && self.place.matches(e, key));
         let extra: Vec<(&String, &Value)> =
             got.iter().filter(|(key, _)| !known.contains(&key.as_str()) && !folded(key)).collect();
@@ -178,7 +178,7 @@ fn words(value: &Value) -> Option<Vec<&str>> {
 fn name(value: &Value) -> Option<&Value> {
     let keys =
         ["name", "mapperName", "clientId", "alias", "username", "realm", "algorithm", "alg", "providerId"];
-    // A name that the recording did not keep tells nothing apart.
+    // A name that the recording replaced by a placeholder cannot identify an element.
     let tells = |value: &&Value| !value.as_str().is_some_and(|text| text.contains("{{"));
     keys.iter().find_map(|key| value.get(key).filter(tells))
 }

@@ -1,4 +1,4 @@
-//! What a new realm is made of: everything that the admin API says about one, against `data/fresh-*.json`.
+//! Compares the admin API's representation of a new realm with `data/fresh-*.json`.
 //!
 //! Lists are compared as sets, their elements paired by name; only executions of flows keep their order.
 
@@ -13,7 +13,7 @@ use crate::pattern::Place;
 use crate::replay::Replay;
 use crate::report::{Lists, Report};
 
-/// What the recording asked under a plain address, by its name there.
+/// The recorded simple paths, by their names in the recording.
 const PLAIN: [(&str, &str); 27] = [
     ("realm", ""),
     ("clients", "/clients"),
@@ -44,7 +44,7 @@ const PLAIN: [(&str, &str); 27] = [
     ("users-management-permissions", "/users-management-permissions"),
 ];
 
-/// Asks about the realms `demo`, which is made for it, and `master`.
+/// Checks `master` and a newly created realm `demo`.
 pub(crate) fn run(
     replay: &mut Replay,
     files: [(&str, String); 2],
@@ -109,7 +109,7 @@ fn get(replay: &mut Replay, path: &str) -> Result<Value> {
     Ok(serde_json::from_slice(&answer.body)?)
 }
 
-/// One more question for each element of a list, the answers by the elements' names.
+/// Sends one request per element of a list, and returns the responses by element name.
 fn each(replay: &mut Replay, list: &str, name: &str, path: impl Fn(&str) -> String) -> Result<Value> {
     let mut all = Map::new();
     for element in get(replay, list)?.as_array().into_iter().flatten() {
@@ -129,7 +129,7 @@ fn executions(replay: &mut Replay, base: &str) -> Result<Value> {
     Ok(Value::Object(all))
 }
 
-/// Which role includes which: `realm:NAME` or `CLIENT:NAME`, sorted.
+/// Returns each role's composites as sorted `realm:NAME` or `CLIENT:NAME`.
 fn composites(replay: &mut Replay, base: &str) -> Result<Value> {
     let clients = get(replay, &format!("{base}/clients"))?;
     let names: BTreeMap<String, String> = clients

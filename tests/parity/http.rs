@@ -1,4 +1,4 @@
-//! A client that sends exactly what it is told.
+//! An HTTP client that sends requests verbatim.
 //!
 //! Paths go out as they are written (`//realms`, `..`, `;x=1`), headers may repeat, nothing is
 //! followed, decoded or added behind the caller's back. One connection per request: the answer
@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
-/// What is sent.
+/// A request.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Request {
     pub(crate) method: String,
@@ -24,7 +24,7 @@ pub(crate) struct Request {
     pub(crate) body: Vec<u8>,
 }
 
-/// What came back.
+/// A response.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -55,14 +55,13 @@ impl Answer {
 pub(crate) struct Origin {
     pub(crate) base: String,
     pub(crate) host: String,
-    /// Where the nodes listen that are this server together, each asked in its turn; empty: only one is.
+    /// The ports of the cluster's nodes, used round-robin; empty for a single server.
     nodes: Vec<u16>,
     turn: Arc<AtomicUsize>,
     doubts: Arc<AtomicUsize>,
 }
 
-/// How often in a run a node may say that it does not know just now, as between two leaders: the suite asks what is
-/// answered, others whether.
+/// The number of 503 responses tolerated per run, as during an election. This suite tests content, not availability.
 const MAX_DOUBTS: usize = 10;
 
 impl Origin {
@@ -73,12 +72,12 @@ impl Origin {
         Ok(Self { base: base.to_owned(), host: host.to_owned(), nodes: Vec::new(), turn, doubts })
     }
 
-    /// The same server, where several nodes are it: whatever a request calls it, the next node in turn is asked.
+    /// Sends requests for this origin to the given nodes, round-robin.
     pub(crate) fn of_nodes(self, ports: &[u16]) -> Self {
         Self { nodes: ports.to_vec(), ..self }
     }
 
-    /// Where the next request goes that is meant for a host.
+    /// Returns the socket address for the next request to a host.
     fn address(&self, host: &str) -> String {
         if host != self.host || self.nodes.is_empty() {
             return host.replace("localhost", "127.0.0.1");
@@ -91,7 +90,7 @@ impl Origin {
     pub(crate) fn send(&self, request: &Request, jar: Option<&mut Jar>) -> Result<Answer> {
         let (host, path) = self.split(&request.path)?;
         let mut head = format!("{} {path} HTTP/1.1\r\nHost: {host}\r\n", request.method);
-        // No `User-Agent`: what names the browser would differ from the recording.
+        // No `User-Agent`: fields that name the browser would differ from the recording.
         head.push_str("Accept-Encoding: identity\r\nConnection: close\r\n");
         if !request.headers.iter().any(|(n, _)| n.eq_ignore_ascii_case("accept")) {
             head.push_str("Accept: */*\r\n");
@@ -123,13 +122,13 @@ impl Origin {
         Ok(answer)
     }
 
-    /// Whether one of several nodes said "later" (503 with `Retry-After`), and may still say so.
+    /// Whether a cluster node answered 503 with `Retry-After`, and retries are left.
     fn is_in_doubt(&self, answer: &Answer) -> bool {
         let says_later = answer.status == 503 && answer.header("retry-after").is_some();
         says_later && !self.nodes.is_empty() && self.doubts.fetch_add(1, Ordering::Relaxed) < MAX_DOUBTS
     }
 
-    /// How often a node said so.
+    /// Returns the number of such responses.
     pub(crate) fn doubts(&self) -> usize {
         self.doubts.load(Ordering::Relaxed)
     }

@@ -1,4 +1,4 @@
-//! A whole answer against its recording: status, the headers that are kept, cookies, body, page.
+//! Compares a whole response with its recording: status, recorded headers, cookies, body and page.
 
 use serde_json::{Map, Value, json};
 
@@ -6,7 +6,7 @@ use crate::compare::{Comparison, Difference};
 use crate::http::{Answer, Cookie, parameters};
 use crate::pattern::Place;
 
-/// Headers that the recording keeps; every other header is nobody's business.
+/// The headers that the recording keeps; all others are ignored.
 const KEPT: [&str; 19] = [
     "access-control-allow-credentials",
     "access-control-allow-headers",
@@ -64,14 +64,14 @@ fn body(answer: &Answer) -> Value {
     }
 }
 
-/// How one answer is to be compared.
+/// The options for comparing one response.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Manner<'a> {
     /// Whether the order of keys in JSON objects counts.
     pub(crate) ordered: bool,
     /// Whether a body that is a list of objects is a set.
     pub(crate) set: bool,
-    /// What the recording made of the body (`reduce` in `steps.toml`).
+    /// The reduction that the recording applied to the body (`reduce` in `steps.toml`).
     pub(crate) reduce: Option<&'a str>,
 }
 
@@ -80,7 +80,7 @@ pub(crate) fn judge(place: &Place, response: &Value, got: &Read, manner: Manner<
     let mut c = Comparison::new(place, manner.ordered);
     c.set = manner.set;
     if got.status == 501 && response["status"].as_u64() != Some(501) {
-        // What the server itself calls not built differs in one fact, not in each of its parts.
+        // A 501 response counts as one difference, not one per part.
         let what = got.body["error_description"].as_str().unwrap_or_default();
         c.differ("unbuilt", &response["status"], what);
         return c.found;
@@ -152,7 +152,7 @@ fn challenge(value: &str) -> String {
         .join("\"")
 }
 
-/// Redirects: the address must be the same; parameters are named one by one when they differ.
+/// Compares redirect URLs, and names each parameter that differs.
 fn location(c: &mut Comparison<'_>, expected: &str, got: &str) {
     if c.place.matches(expected, got) {
         return;
@@ -262,12 +262,12 @@ fn action(form: &Value) -> (String, Vec<String>) {
     (url.split(['?', '#']).next().unwrap_or_default().to_owned(), names)
 }
 
-/// The sentences that scripts and people look for: errors, notices, questions.
+/// Returns a page's errors, notices and questions.
 fn messages(page: &Value) -> Vec<String> {
     let mut messages: Vec<String> = Vec::new();
     for (id, text) in page["by_id"].as_object().into_iter().flatten() {
         if id != "kc-oauth" {
-            // The recording took the way back to the application for a part of the sentence.
+            // The recording included the back-to-application link in the sentence.
             let sentence = text.as_str().and_then(|t| t.split('«').next()).map(|t| t.trim().to_owned());
             messages.extend(sentence);
         }
@@ -340,7 +340,7 @@ fn links(c: &mut Comparison<'_>, expected: &Value, got: &Value) {
     }
 }
 
-/// Both bodies in the form to which the recording reduced the original's.
+/// Returns both bodies in the form to which the recording reduced Keycloak's.
 fn reduced(response: &Value, body: &Value, reduce: Option<&str>) -> (Value, Value) {
     let expected = response["body"].clone();
     let each = |key: &str| body.as_array().map(|a| a.iter().map(|e| e[key].clone()).collect::<Value>());
@@ -368,7 +368,7 @@ fn keys(body: &Value) -> Value {
     body.as_object().map(|o| o.keys().cloned().collect()).unwrap_or_default()
 }
 
-/// A member, the names of all members, or the element of a list: `clients[clientId=web]`.
+/// Selects a field, all field names, or a list element such as `clients[clientId=web]`.
 fn picked(body: &Value, key: &str) -> Option<Value> {
     let Some((list, test)) = key.strip_suffix(']').and_then(|k| k.split_once('[')) else {
         return body.get(key).cloned().or_else(|| (key == "keys").then(|| keys(body)));

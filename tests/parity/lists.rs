@@ -69,7 +69,7 @@ pub(crate) struct Rule {
     seen: RefCell<BTreeSet<u64>>,
 }
 
-/// Which exchange a difference belongs to.
+/// The exchange that a difference belongs to.
 #[derive(Debug, Clone)]
 pub(crate) struct Subject {
     pub(crate) n: u64,
@@ -101,7 +101,7 @@ impl Rule {
         covers
     }
 
-    /// Whether it says what a status is instead, if it speaks of one: else whatever came would be right.
+    /// Whether a rule that covers a status also names the expected one; otherwise any status would pass.
     fn is_exact(&self, difference: &Difference) -> bool {
         !difference.is_status() || self.status.is_some() || self.got.is_some()
     }

@@ -1,4 +1,4 @@
-//! The parity suite: what Keycloak 26.7.3 answered, asked again.
+//! The parity suite: replays requests recorded against Keycloak 26.7.3 and compares the responses.
 //!
 //! Starts the binary (or takes the server at `KEYRAFT_PARITY_URL`), sends the recorded requests in
 //! their order, and fails on every answer that differs and is on no list. `README.md` says how.
@@ -108,7 +108,7 @@ fn run() -> Result<bool> {
         pages::run(&mut replay, &script, &pages, &lists, &mut report)?;
     }
     let areas = wanted();
-    // The lists speak of this tree's binary; another server proves nothing against them.
+    // The lists describe this tree's binary, so another server cannot show them to be stale.
     if areas.is_empty() && only.is_empty() && server.is_some() {
         report.stale = lists.stale();
     }
@@ -140,7 +140,7 @@ fn clear(replay: &mut Replay) -> Result<()> {
     Ok(())
 }
 
-/// Sends every recorded exchange and judges what came back.
+/// Sends every recorded exchange and compares the responses.
 fn exchanges(replay: &mut Replay, folder: &Path, lists: &Lists, report: &mut Report) -> Result<()> {
     let steps = Steps::parse(&read(folder, "steps.toml")?)?;
     let place = Place { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
@@ -183,7 +183,7 @@ fn exchanges(replay: &mut Replay, folder: &Path, lists: &Lists, report: &mut Rep
     Ok(())
 }
 
-/// Lists that the original sorts; the order of the others differs from run to run.
+/// Lists that Keycloak sorts; the order of the others differs from run to run.
 fn sorted(request: &str) -> bool {
     const SORTED: [&str; 9] = [
         "users",
@@ -240,19 +240,19 @@ fn binary() -> Result<String> {
         .context("set KEYRAFT_PARITY_BINARY or KEYRAFT_PARITY_URL")
 }
 
-/// How many nodes are to be one server; `None`: one process, as usual.
+/// Returns the number of cluster nodes, or `None` for a single process.
 fn nodes() -> Result<Option<usize>> {
     let Ok(text) = std::env::var("KEYRAFT_PARITY_NODES") else { return Ok(None) };
     text.parse().map(Some).context("KEYRAFT_PARITY_NODES is a number")
 }
 
-/// Areas to judge; empty means all.
+/// Returns the areas to check; empty means all.
 fn wanted() -> Vec<String> {
     let areas = std::env::var("KEYRAFT_PARITY_AREAS").unwrap_or_default();
     areas.split(',').map(str::trim).filter(|a| !a.is_empty()).map(str::to_owned).collect()
 }
 
-/// The management port is the main port and a thousand, where nothing else is said.
+/// By default the management port is the main port plus 1000.
 fn above(base: &str) -> String {
     let (host, port) = base.rsplit_once(':').unwrap_or((base, "8080"));
     format!("{host}:{}", port.parse::<u16>().map_or(9000, |p| p.saturating_add(1000)))

@@ -1,15 +1,15 @@
-//! What a page says, without its markup: title, headings, forms and their fields, messages, links.
+//! Extracts a page's content without its markup: title, headings, forms and their fields, messages and links.
 //!
-//! The recording keeps the original's pages in this form; ours are read the same way. Hard facts are
-//! those that a client, a script or a password manager depends on; soft facts (title, labels, words)
-//! are reported and never fail (`README.md`).
+//! The recording keeps Keycloak's pages in this form, and Keyraft's are read the same way. Hard facts are those that a
+//! client, a script or a password manager depends on; soft facts (title, labels, words) are reported and never fail
+//! (`README.md`).
 
 use scraper::{ElementRef, Html, Node, Selector};
 use serde_json::{Map, Value, json};
 
 /// Reads a page's facts in the form of the recording.
 pub(crate) fn facts(html: &str) -> Value {
-    // A browser without scripts is a reader too: what stands in `noscript` counts.
+    // The content of `noscript` counts, for browsers without JavaScript.
     let html = ["<noscript>", "<NOSCRIPT>", "</noscript>", "</NOSCRIPT>"]
         .iter()
         .fold(html.to_owned(), |h, t| h.replace(t, ""));

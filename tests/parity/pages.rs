@@ -1,7 +1,7 @@
-//! Pages and the redirects that lead to them: `data/pages.json`, walked again.
+//! Replays the pages of `data/pages.json` and the redirects that lead to them.
 //!
-//! `pages.toml` tells the realm and what each browser does. Every answer of a chain is judged by its
-//! status, headers and cookies, the last one also by what the page says.
+//! `pages.toml` defines the realm and each browser's steps. Every response of a chain is compared by status, headers
+//! and cookies, and the last one also by its page content.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -50,7 +50,7 @@ struct Walk {
 /// Forms that browsers have before them, by jar or by the name they were kept under.
 type Forms = HashMap<String, Value>;
 
-/// Walks every page and judges it, as area `pages.json`.
+/// Replays and compares every page, as area `pages.json`.
 pub(crate) fn run(
     replay: &mut Replay,
     script: &str,

@@ -4,7 +4,7 @@
 //! server sent. A placeholder says what kind of text stands there (a UUID, a JWT, so many
 //! characters), so an answer of the wrong kind differs.
 
-/// What the placeholders of one run stand for.
+/// The values of one run's placeholders.
 #[derive(Debug, Clone)]
 pub(crate) struct Place {
     pub(crate) base: String,
@@ -40,7 +40,7 @@ impl Place {
             return true;
         }
         if is_random_uuid(pattern) && is_uuid(actual) {
-            return true; // an id that a server drew by chance, recorded as it was
+            return true; // a random id that was recorded literally
         }
         pattern.contains("{{") && self.walk(&parts(pattern), actual)
     }
@@ -63,7 +63,7 @@ impl Place {
         ends.into_iter().rev().any(|end| is_kind(name, &actual[..end]) && self.walk(rest, &actual[end..]))
     }
 
-    /// What a placeholder stands for when it stands for one text.
+    /// Returns the value of a placeholder that stands for a fixed string.
     fn literal(&self, name: &str) -> Option<String> {
         match name {
             "base" => Some(self.base.clone()),

@@ -1,6 +1,6 @@
 //! Writes what a server answers in the form of the recording, for requests that the recording lacks.
 //!
-//! What a run may draw anew (ids, tokens, times) becomes a placeholder; the rest stays as it was sent.
+//! Values that vary between runs (ids, tokens, times) become placeholders; the rest is kept as sent.
 
 use serde_json::{Map, Value, json};
 

@@ -1,8 +1,8 @@
 //! Sends the recorded requests in their order and reads what comes back.
 //!
-//! Later exchanges stand on earlier ones: ids and codes are captured, browsers keep their cookies,
-//! realms keep their settings. What the recording did between its lines, and what must be made anew
-//! (assertions, one-time codes), is told by `steps.toml`.
+//! Later exchanges depend on earlier ones: ids and codes are captured, browsers keep their cookies, and realms keep
+//! their settings. `steps.toml` describes the unrecorded steps between exchanges and the values that must be
+//! regenerated (assertions, OTPs).
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -30,7 +30,7 @@ pub(crate) struct Replay {
     admin: Option<(String, Instant)>,
 }
 
-/// What became of one exchange.
+/// The outcome of one exchange.
 pub(crate) enum Outcome {
     Answered(Box<Read>),
     /// It could not be sent, and why.
@@ -56,7 +56,7 @@ impl Replay {
         match sent {
             Ok(read) => Outcome::Answered(Box::new(read)),
             Err(error) => {
-                // What a blocked exchange would have captured must not linger from an earlier one.
+                // Clears the captures of a blocked exchange, so that earlier values are not reused.
                 for name in exchange["capture"].as_object().into_iter().flatten().map(|(name, _)| name) {
                     self.vars.remove(name);
                 }

@@ -1,4 +1,4 @@
-//! What a run found, as a table for people and as a file to work through.
+//! The results of a run, as a summary table and a detailed file.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -60,7 +60,7 @@ impl Lists {
     }
 }
 
-/// Everything a run judged.
+/// All results of a run.
 #[derive(Default)]
 pub(crate) struct Report {
     pub(crate) items: Vec<Item>,
@@ -72,7 +72,7 @@ impl Report {
         self.items.iter().filter(|i| i.verdict == verdict).count()
     }
 
-    /// Whether nothing differs that is not on a list, and the lists are true.
+    /// Whether every difference is on a list, and no rule is stale.
     pub(crate) fn holds(&self) -> bool {
         self.count(Verdict::Failed) == 0 && self.stale.is_empty()
     }

@@ -26,10 +26,10 @@ struct Node {
     management: u16,
 }
 
-/// What makes a process one of several.
+/// The cluster settings of a process.
 struct Cluster {
     database: String,
-    /// Where each listens for the others.
+    /// The cluster port of each node.
     ports: Vec<u16>,
 }
 
@@ -59,7 +59,7 @@ impl Server {
         Ok(server)
     }
 
-    /// Where the nodes listen, if there are several.
+    /// Returns the nodes' ports, if there are several.
     pub(crate) fn ports(&self) -> Vec<u16> {
         if self.nodes.len() > 1 { self.nodes.iter().map(|node| node.port).collect() } else { Vec::new() }
     }
@@ -72,7 +72,7 @@ impl Node {
         std::fs::create_dir_all(&data)?;
         let log = File::create(data.join("log"))?;
         let mut command = Command::new(binary);
-        // Settings of whoever runs the tests are not those of the server under test.
+        // The server must not inherit settings from the test's environment.
         for (name, _) in std::env::vars_os().filter(|(n, _)| n.to_string_lossy().starts_with("KEYRAFT_")) {
             command.env_remove(name);
         }
@@ -86,7 +86,7 @@ impl Node {
                 .env("KEYRAFT_CLUSTER_LISTEN", "127.0.0.1")
                 .env("KEYRAFT_CLUSTER_PORT", ports[place].to_string())
                 .env("KEYRAFT_CLUSTER_NODES", peers.join(","))
-                // As on a machine with others: nobody dies here.
+                // Long timeouts for a shared machine: no node fails in this suite.
                 .env("KEYRAFT_CLUSTER_HEARTBEAT", "250ms")
                 .env("KEYRAFT_CLUSTER_ELECTION_MIN", "1500ms")
                 .env("KEYRAFT_CLUSTER_ELECTION_MAX", "3s")

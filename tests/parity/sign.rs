@@ -1,4 +1,4 @@
-//! What a client of the recording made with its own keys: assertions, request objects, codes.
+//! Regenerates what the recorded clients made with their own keys: assertions, request objects and OTPs.
 
 use anyhow::{Context, Result};
 use aws_lc_rs::rsa::{KeyPair, KeySize, PublicKeyComponents};

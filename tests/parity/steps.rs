@@ -45,7 +45,7 @@ pub(crate) struct Step {
     pub(crate) set: bool,
 }
 
-/// A request of the administrator whose answer nobody reads.
+/// An admin request whose response is not compared.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Call {

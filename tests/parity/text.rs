@@ -35,7 +35,7 @@ pub(crate) fn changed(text: &str, changes: &str) -> String {
     text
 }
 
-/// What a capture of the recording takes from an answer.
+/// Extracts the value of a recorded capture from a response.
 pub(crate) fn captured(from: &str, read: &Read) -> Option<String> {
     let (kind, rest) = from.split_once('.').unwrap_or((from, ""));
     match (kind, rest) {

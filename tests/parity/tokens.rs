@@ -1,8 +1,8 @@
-//! What stands in the tokens: the lines of `data/tokens.jsonl`, made again in a realm of their own.
+//! Token contents: regenerates the lines of `data/tokens.jsonl` in a separate realm.
 //!
-//! `tokens.toml` tells the realm and a request for each line. Headers and claims are compared
-//! decoded; the order of the registered claims counts, that of mapped claims differs from realm to
-//! realm. Logout tokens are received by a listener, as a client's server would.
+//! `tokens.toml` defines the realm and a request for each line. Headers and claims are compared decoded. The order of
+//! registered claims counts; that of mapped claims differs between realms. A listener receives logout tokens, as a
+//! client's server would.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::sign;
 use crate::steps::Call;
 use crate::text::captured;
 
-/// Claims whose order is the same in every token of the original.
+/// Claims that have the same order in every Keycloak token.
 const ORDERED: [&str; 20] = [
     "exp",
     "iat",
@@ -87,7 +87,7 @@ struct Ask {
     with: Option<u64>,
 }
 
-/// Makes every line again and judges it, as area `tokens.jsonl`.
+/// Regenerates and compares every line, as area `tokens.jsonl`.
 pub(crate) fn run(
     replay: &mut Replay,
     listener: &Listener,
@@ -318,7 +318,7 @@ fn cookies(replay: &Replay, jar: &str) -> Value {
     made
 }
 
-/// How a line's tokens stand to those of another line.
+/// Returns the relation of a line's tokens to those of another line.
 fn relations(replay: &Replay, made: &mut Value, with: &str, name: &str, recorded: &Value) {
     let claim = |line: &str, token: &str, claim: &str| {
         let token = replay.vars.get(&format!("{line}.{token}"))?;

@@ -1,7 +1,7 @@
-//! Admin URLs: where clients that run an adapter of Keycloak are told what happened.
+//! Notifies clients that run a Keycloak adapter at their admin URLs.
 //!
-//! A client is told at its URL, or at each of its registered nodes instead, by a signed word of thirty seconds. Whoever
-//! sets such a URL has this server send requests: they go through the guard for addresses that somebody else chose.
+//! A notification is a signed token, valid for thirty seconds, sent to the client's URL or instead to each of its
+//! registered nodes. Setting such a URL makes this server send requests, so they pass the outbound guard against SSRF.
 
 use keyraft_core::{Error as CoreError, outbound::UrlSource};
 use keyraft_crypto::{
@@ -16,20 +16,20 @@ use url::Url;
 
 use crate::{context::Context, error::Error};
 
-/// How long a word counts, in seconds.
+/// The lifetime of a notification token, in seconds.
 const LIFETIME: i64 = 30;
 
-/// How many are told at once.
+/// The maximum number of concurrent notifications.
 const AT_ONCE: usize = 16;
 
-/// What a client is told.
+/// A notification to a client adapter.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Word {
-    /// Tokens from before that second are worth nothing.
+    /// Tokens issued before this second are revoked.
     NotBefore(i64),
-    /// Every session ended, at that second.
+    /// All sessions ended at this second.
     Logout(i64),
-    /// Nothing: is it there?
+    /// An availability test.
     Test,
 }
 
@@ -61,7 +61,8 @@ impl Word {
     }
 }
 
-/// Tells clients, each what `word` says for it, and answers as Keycloak's `GlobalRequestResult`: who heard it, who did not.
+/// Sends each client the action from `action_for` and returns Keycloak's `GlobalRequestResult`, which lists the successful and the
+/// failed requests.
 pub(crate) async fn tell(
     cx: &Context,
     clients: impl IntoIterator<Item = &Client>,
@@ -104,7 +105,7 @@ pub(crate) async fn tell(
     Ok(shown.into())
 }
 
-/// Where a client is told: its admin URL, or the same at each of its nodes.
+/// Returns the URLs to notify: the client's admin URL, or that URL on each registered node.
 fn addresses(client: &Client) -> Vec<String> {
     let Some(url) = client.admin_url.as_deref().filter(|url| !url.is_empty()) else { return Vec::new() };
     let url = if url.starts_with('/') {
@@ -116,7 +117,7 @@ fn addresses(client: &Client) -> Vec<String> {
     if nodes.is_empty() {
         return vec![url];
     }
-    // Keycloak's placeholder for the host of whichever node.
+    // Keycloak's placeholder for the host of a node.
     let plain = url.replace("${application.session.host}", "node");
     let at = |node: &&str| {
         let mut url = Url::parse(&plain).ok()?;

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply};
 
-/// `GET …/{userId}`: the failures of a user; of one who is not there, none.
+/// `GET …/{userId}`: the user's login failures; none for an unknown user.
 pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
     let user = UserId::from(cx.parameter("userId"));
     let BruteForceStatus { failures, is_locked_out } =
@@ -32,7 +32,7 @@ pub(crate) async fn clear(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `DELETE …`: of every user.
+/// `DELETE …`: clears the login failures of all users.
 pub(crate) async fn clear_all(cx: Context) -> Result<Reply, Error> {
     cx.core.clear_login_failures(&cx.actor, &cx.realm, None).await?;
     Ok(Reply::Nothing)

@@ -1,5 +1,4 @@
-//! `authentication/…`: flows with their steps, configurations of steps, required actions, and what there is to
-//! choose from.
+//! `authentication/…`: flows, their executions and configurations, required actions, and the available providers.
 
 pub(crate) mod configs;
 pub(crate) mod executions;
@@ -16,15 +15,15 @@ use crate::{
     json::{self, Object},
 };
 
-/// What each operation says in words of its own when a change of flows is refused.
+/// The operation-specific error messages for a rejected flow change.
 pub(crate) struct Sentences {
-    /// Of a flow that is not there.
+    /// The flow does not exist.
     no_flow: &'static str,
-    /// Of a flow that came with the realm.
+    /// The flow is built in.
     built_in: &'static str,
-    /// Of a name that is needed.
+    /// The alias is missing.
     no_alias: &'static str,
-    /// Of a name that is taken.
+    /// The alias is already in use.
     taken: String,
 }
 
@@ -40,7 +39,7 @@ impl Default for Sentences {
 }
 
 impl Sentences {
-    /// Keycloak's answer.
+    /// Maps a flow error to Keycloak's response.
     pub(crate) fn say(self, error: FlowError) -> Error {
         let exists = |sentence: String| Error::Message(StatusCode::CONFLICT, sentence);
         match error {
@@ -70,8 +69,8 @@ fn string(body: &Object, name: &str) -> Option<String> {
     json::text(body, name).map(str::to_owned)
 }
 
-/// An address below `authentication` of this realm.
-fn address(cx: &crate::context::Context, rest: &str) -> String {
+/// Returns a URL below this realm's `authentication` resource.
+fn address(cx: &crate::context::Context, path: &str) -> String {
     let realm = keyraft_web::extract::segment(&cx.realm.realm.realm);
-    format!("{}/admin/realms/{realm}/authentication/{rest}", cx.origin.admin())
+    format!("{}/admin/realms/{realm}/authentication/{path}", cx.origin.admin())
 }

@@ -1,4 +1,4 @@
-//! `clients/{id}/certificates/{attr}`: keys of a client, kept in its attributes.
+//! `clients/{id}/certificates/{attr}`: a client's keys, stored in its attributes.
 
 use keyraft_core::{clients::ClientKeys, input::Input};
 
@@ -16,14 +16,14 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(keys.to_object().into()))
 }
 
-/// `POST …/generate`: a key that the server keeps.
+/// `POST …/generate`: generates a key and stores it.
 pub(crate) async fn generate(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let keys = cx.core.generate_client_keys(&cx.actor, &cx.realm, &view, cx.parameter("attr")).await?;
     Ok(Reply::Json(keys.to_object().into()))
 }
 
-/// `POST …/upload` and `…/upload-certificate`: a certificate or key that clients prove themselves by.
+/// `POST …/upload` and `…/upload-certificate`: stores a certificate or key for client authentication.
 pub(crate) async fn upload(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let KeyFile { certificate, public_key, jwks } = key_files::uploaded(&cx)?;

@@ -1,4 +1,4 @@
-//! `client-description-converter`: what a client would be that is described in other words.
+//! `client-description-converter`: converts client metadata in another format to a `ClientRepresentation`.
 
 use http::StatusCode;
 use keyraft_model::{Rest, client_attribute};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json as body, reply::Reply};
 
-/// Grants that a description may name, and the attributes that switch them on.
+/// The grant types that client metadata may list, and the attributes that enable them.
 pub(crate) const GRANTS: [(&str, &str); 5] = [
     ("urn:ietf:params:oauth:grant-type:token-exchange", client_attribute::STANDARD_TOKEN_EXCHANGE_ENABLED),
     ("urn:ietf:params:oauth:grant-type:jwt-bearer", client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED),
@@ -18,7 +18,7 @@ pub(crate) const GRANTS: [(&str, &str); 5] = [
     ("refresh_token", client_attribute::USE_REFRESH_TOKENS),
 ];
 
-/// Members that say how something is signed and encrypted, in Keycloak's order, and their attributes.
+/// The metadata fields for signing and encryption algorithms, in Keycloak's order, and their attributes.
 pub(crate) const ALGORITHMS: [(&str, &str); 7] = [
     ("id_token_signed_response_alg", client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG),
     ("id_token_encrypted_response_alg", client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG),
@@ -29,7 +29,7 @@ pub(crate) const ALGORITHMS: [(&str, &str); 7] = [
     ("request_object_signing_alg", client_attribute::REQUEST_OBJECT_SIGNATURE_ALG),
 ];
 
-/// Other members of a description that become attributes as they are.
+/// The other metadata fields that are copied to attributes unchanged.
 pub(crate) const ATTRIBUTES: [(&str, &str); 7] = [
     ("logo_uri", client_attribute::LOGO_URI),
     ("policy_uri", client_attribute::POLICY_URI),
@@ -63,7 +63,7 @@ pub(crate) async fn convert(cx: Context) -> Result<Reply, Error> {
     Err(unsupported())
 }
 
-/// The client that OpenID Connect Dynamic Client Registration 1.0 section 2 describes.
+/// Converts client metadata (OpenID Connect Dynamic Client Registration 1.0 section 2) to a `ClientRepresentation`.
 pub(crate) fn client(given: &Rest) -> Value {
     let text = |name: &str| given.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
     let list = |name: &str| given.get(name).and_then(Value::as_array);

@@ -1,11 +1,11 @@
-//! `clients/{id}/certificates/{attr}/download` and `…/generate-and-download`: a client's key as a file that Java reads.
+//! `clients/{id}/certificates/{attr}/download` and `…/generate-and-download`: a client's key as a Java keystore.
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, clients::KeystoreInput, input::Input};
 
 use crate::{context::Context, error::Error, json, reply::Reply};
 
-/// Keystores that Keycloak writes.
+/// The keystore formats that Keycloak writes.
 const FORMATS: [&str; 3] = ["JKS", "BCFKS", "PKCS12"];
 
 /// `POST …/download`: the key that the server stores.
@@ -16,7 +16,7 @@ pub(crate) async fn download(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::File(file.await.map_err(refused)?))
 }
 
-/// `POST …/generate-and-download`: a new key, of which the server keeps the certificate alone.
+/// `POST …/generate-and-download`: generates a key and stores only its certificate.
 pub(crate) async fn generate_and_download(cx: Context) -> Result<Reply, Error> {
     let (view, input) = (cx.client().await?, input(&cx)?);
     let file = cx.core.generate_client_keystore(&cx.actor, &cx.realm, &view, cx.parameter("attr"), &input);

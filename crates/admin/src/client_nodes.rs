@@ -1,4 +1,4 @@
-//! `clients/{id}/nodes`: nodes of a client that reported themselves. None is called.
+//! `clients/{id}/nodes`: a client's registered cluster nodes. These operations contact none of them.
 
 use keyraft_core::Error as CoreError;
 use serde_json::Value;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::{components::property, context::Context, error::Error, reply::Reply, server_info};
 
-/// `providerType` of policies of client registration.
+/// The `providerType` of client registration policies.
 const REGISTRATION: &str = "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy";
 
 /// `GET client-policies/policies`.
@@ -31,7 +31,7 @@ fn kept(cx: &Context, kind: PolicyList, flag: &str, global: &str) -> Result<Repl
     if shown[list].is_array() {
         return Ok(Reply::Json(shown));
     }
-    let damaged = format!("the realm's {member} is no list");
+    let damaged = format!("the realm's {member} is not a list");
     Err(Error::Described(StatusCode::INTERNAL_SERVER_ERROR, "unknown_error", damaged))
 }
 
@@ -60,7 +60,7 @@ pub(crate) async fn set_profiles(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// Policies of client registration in Keycloak's order, and what each does.
+/// The client registration policies in Keycloak's order, with their help texts.
 const PROVIDERS: [(&str, &str); 8] = [
     ("allowed-client-templates", "A client may only have client scopes that are allowed"),
     ("registration-web-origins", "Scripts of these origins may register clients"),
@@ -84,7 +84,7 @@ pub(crate) async fn registration_providers(cx: Context) -> Result<Reply, Error> 
     Ok(Reply::Json(shown.collect()))
 }
 
-/// A property with what can be chosen for it.
+/// Adds the help text and the selectable options to a property.
 fn registration_property(cx: &Context, mut property: Value) -> Value {
     let name = property["name"].as_str().unwrap_or_default().to_owned();
     let label = property["label"].as_str().unwrap_or_default();

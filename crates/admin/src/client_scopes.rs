@@ -7,7 +7,7 @@ use crate::{context::Context, error::Error, json as body, nulls, reply::Reply, r
 
 const UNKNOWN: &str = "Could not find client scope";
 
-/// `GET client-scopes`. Who may only query clients gets an empty list.
+/// `GET client-scopes`. A caller who may only query clients gets an empty list.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     if !cx.actor.has(Permission::ViewClients) {
         return Ok(Reply::Json(json!([])));
@@ -15,7 +15,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(cx.realm.scopes.values().map(representation::client_scope).collect::<Value>()))
 }
 
-/// The body: members that Keycloak does not know are passed over here, as it does.
+/// Reads the body, ignoring unknown fields as Keycloak does here.
 fn given(cx: &Context) -> Result<ClientScopeInput, Error> {
     cx.takes("application/json")?;
     let mut given = body::lenient_object(&cx.body, ClientScopeInput::CLASS)?;

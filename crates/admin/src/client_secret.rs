@@ -1,10 +1,10 @@
-//! What a client proves itself with, and its service account.
+//! A client's secret and its service account.
 
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
 
-/// `GET …/client-secret`. A secret that opens more authority than the caller has is masked.
+/// `GET …/client-secret`. The secret is masked if it grants permissions that the caller lacks.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let visible = cx.core.visible_client(&cx.actor, &cx.realm, &view.client).await?;
@@ -14,14 +14,14 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     }))
 }
 
-/// `POST …/client-secret`: a new one.
+/// `POST …/client-secret`: generates a new secret.
 pub(crate) async fn regenerate(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let secret = cx.core.renew_client_secret(&cx.actor, &cx.realm, &view).await?;
     Ok(Reply::Json(json!({"type": "secret", "value": secret})))
 }
 
-/// `GET …/client-secret/rotated`: this release keeps no old secrets.
+/// `GET …/client-secret/rotated`: always 404, because this release keeps no rotated secrets.
 pub(crate) async fn rotated(cx: Context) -> Result<Reply, Error> {
     cx.client().await?;
     Err(Error::not_found("Client does not have a rotated secret"))

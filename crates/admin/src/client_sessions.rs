@@ -1,4 +1,4 @@
-//! Sessions that a client has a part in.
+//! The user sessions that include a client.
 
 use std::sync::Arc;
 
@@ -46,14 +46,14 @@ async fn shown(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Reply, Err
     let names = cx.core.client_ids(&cx.realm, ids).await?;
     let mut shown = Vec::with_capacity(sessions.len());
     for session in sessions {
-        // A session whose user is gone is ending.
+        // The sessions of a deleted user are about to be removed.
         let Some(user) = cx.core.user(&cx.realm, &session.user).await? else { continue };
         shown.push(representation::session(session, &user.user.username, &names));
     }
     Ok(Reply::Json(shown.into()))
 }
 
-/// `GET client-session-stats`: clients that have sessions; numbers are texts, as in Keycloak.
+/// `GET client-session-stats`: the clients that have sessions. Counts are strings, as in Keycloak.
 pub(crate) async fn stats(cx: Context) -> Result<Reply, Error> {
     let stats = cx.core.client_session_stats(&cx.actor, &cx.realm).await?;
     let names =

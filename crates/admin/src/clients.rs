@@ -10,7 +10,8 @@ use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
 
-/// `GET clients`: all, one by `clientId`, or those that contain it. Who may only query gets an empty list.
+/// `GET clients`: all clients, or an exact or substring match on `clientId`. A caller who may only query gets an empty
+/// list.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     if !cx.actor.has(Permission::ViewClients) {
@@ -72,7 +73,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// What is wrong with a client is `invalid_input`.
+/// Maps a validation error to `invalid_input`.
 fn refused(error: CoreError) -> Error {
     match error {
         CoreError::Invalid { rule, .. } => Error::Described(StatusCode::BAD_REQUEST, "invalid_input", rule),

@@ -1,11 +1,11 @@
-//! `GET /admin/cluster`: how the nodes are that keep the sessions. Not of Keycloak.
+//! `GET /admin/cluster`: the status of the Raft cluster. Keycloak has no such endpoint.
 
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply};
 
-/// `GET /admin/cluster`: for those who govern the realm `master`, and with it the server: names and addresses of nodes
-/// are nobody else's business.
+/// `GET /admin/cluster`: only for full administrators of the `master` realm, because it reveals node names and
+/// addresses.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let status = cx.core.cluster_status(&cx.actor, &cx.realm).await?;
     let alone = || json!({"summary": "This node is alone. You can lose 0.", "canLose": 0, "nodes": []});

@@ -1,4 +1,4 @@
-//! `components`: configured providers of a realm, keys among them.
+//! `components`: a realm's configured providers, including key providers.
 
 use keyraft_core::{
     Error as CoreError,
@@ -15,7 +15,7 @@ use crate::{
     representation::plain,
 };
 
-/// `GET components`; of a type, and under no parent that is named, those of the realm itself.
+/// `GET components`. With a `type` but no `parent`, lists the direct children of the realm.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let is =
         |name: &str, value: Option<&str>| cx.query.filled(name).is_none_or(|wanted| value == Some(wanted));
@@ -43,7 +43,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(shown(found(&cx)?)))
 }
 
-/// The body; without one Keycloak falls over.
+/// Reads the body. A missing body is a 400 here and a 500 in Keycloak.
 fn given(cx: &Context) -> Result<ComponentInput, Error> {
     match cx.input() {
         Err(Error::Body(Fault::Empty)) => Err(Error::confused()),
@@ -83,7 +83,7 @@ fn refused(error: CoreError) -> Error {
     }
 }
 
-/// `GET components/{id}/sub-component-types`: what could be made below a component.
+/// `GET components/{id}/sub-component-types`: the providers that can be created below a component.
 pub(crate) async fn sub_types(cx: Context) -> Result<Reply, Error> {
     found(&cx).map_err(|_| Error::not_found("Could not find parent component"))?;
     let kind = cx.query.filled("type").ok_or_else(|| Error::plain("must specify a subtype"))?;
@@ -91,7 +91,7 @@ pub(crate) async fn sub_types(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(described(providers)))
 }
 
-/// Providers as others see them: their names, and what they are configured with.
+/// Represents providers by their ids and configuration properties.
 pub(crate) fn described(providers: &[components::Provider]) -> Value {
     let shown = providers.iter().map(|provider| {
         let properties = provider.properties.iter().map(property).collect::<Value>();
@@ -100,7 +100,7 @@ pub(crate) fn described(providers: &[components::Provider]) -> Value {
     shown.collect()
 }
 
-/// A property that a provider is configured with, whole.
+/// Returns a configuration property with its defaults filled in.
 pub(crate) fn property(property: &Object) -> Value {
     let mut shown = property.clone();
     shown.entry("helpText").or_insert_with(|| "".into());
@@ -110,7 +110,7 @@ pub(crate) fn property(property: &Object) -> Value {
     shown.into()
 }
 
-/// A component as others see it: what it is configured with, never what is secret of it.
+/// Represents a component with its configuration, without revealing secret values.
 pub(crate) fn shown(component: &Component) -> Value {
     plain(&components::masked(component)).into()
 }

@@ -1,4 +1,4 @@
-//! What a role includes.
+//! The composites of a role.
 
 use keyraft_core::{RolesOf, role_lists::RoleList, roles::RoleInput};
 use keyraft_model::{ClientUuid, Role};
@@ -56,7 +56,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// The body: whether it reads is told before the role is looked for, and that there is none afterwards.
+/// Reads the body. A parse error (outer) is reported before the role is looked up, any other error (inner) afterwards.
 fn read(cx: &Context) -> Result<Result<Vec<RoleInput>, Error>, Error> {
     match listed_roles(cx) {
         Err(Error::Body(fault)) if fault != json::Fault::Empty => Err(Error::Body(fault)),

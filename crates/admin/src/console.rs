@@ -1,4 +1,4 @@
-//! `console/whoami`: what the admin console needs to know of the person in front of it.
+//! `console/whoami`: information about the signed-in user for the admin console.
 
 use http::StatusCode;
 use keyraft_core::actor::{Actor, AdminRole};
@@ -10,7 +10,7 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// The client of the admin console.
 const CONSOLE: &str = "security-admin-console";
 
-/// `GET /admin/{realm}/console/whoami`: for tokens of that realm's admin console only.
+/// `GET /admin/{realm}/console/whoami`: accepts only tokens issued to that realm's admin console.
 pub(crate) async fn whoami(cx: Context) -> Result<Reply, Error> {
     let (user, own) = (&cx.principal.user.user, &cx.principal.realm);
     if own.realm.realm != cx.parameter("realm") {
@@ -46,7 +46,7 @@ pub(crate) async fn whoami(cx: Context) -> Result<Reply, Error> {
     })))
 }
 
-/// The admin roles by name; holding all of them reads as `admin`.
+/// Returns the names of the admin roles; holding all of them is reported as `admin`.
 fn names(actor: &Actor) -> Vec<Value> {
     let roles = actor.roles();
     let named =

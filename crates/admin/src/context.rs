@@ -1,4 +1,4 @@
-//! What an operation knows of its request: who asks, which realm, what came along.
+//! The request context of an admin operation: caller, realm, parameters and body.
 
 use std::sync::Arc;
 
@@ -23,21 +23,21 @@ use crate::{
     routes::Parameters,
 };
 
-/// One request, let in.
+/// An authenticated and authorized request.
 pub(crate) struct Context {
-    /// Operations on identities.
+    /// The operations on identities.
     pub(crate) core: Core,
-    /// The protocol.
+    /// The OpenID Connect service.
     pub(crate) oidc: Oidc,
     /// The authenticated user and the client that their token was issued to.
     pub(crate) principal: Principal,
-    /// The realm that the path names; the caller's own where it names none.
+    /// The realm in the path, or the caller's own realm if the path has none.
     pub(crate) realm: Arc<RealmView>,
     /// The caller, with their permissions in that realm.
     pub(crate) actor: Actor,
-    /// Whether the operation changes anything.
+    /// Whether the operation is a write.
     pub(crate) writes: bool,
-    /// Values of the path's variables.
+    /// The values of the path parameters.
     pub(crate) parameters: Parameters,
     /// The query.
     pub(crate) query: Query,
@@ -45,14 +45,14 @@ pub(crate) struct Context {
     pub(crate) body: Bytes,
     /// The request's headers.
     pub(crate) headers: HeaderMap,
-    /// The names that hold.
+    /// The base URLs and client IP address resolved for this request.
     pub(crate) origin: RequestOrigin,
-    /// The address of the request without its query, for `Location`.
+    /// The request URL without its query, for `Location`.
     pub(crate) url: String,
 }
 
 impl Context {
-    /// The value of a variable in the path; every row names its own.
+    /// Returns a path parameter, or an empty string if the route does not declare it.
     pub(crate) fn parameter(&self, name: &str) -> &str {
         self.parameters.get(name).map_or("", String::as_str)
     }
@@ -65,10 +65,10 @@ impl Context {
         if self.actor.has(permission) { Ok(()) } else { Err(Error::forbidden()) }
     }
 
-    /// The body as an object of that class, without its `null` fields.
+    /// Reads the body as an object of this class, without its `null` fields.
     ///
     /// # Errors
-    /// 415; 400 with the fault.
+    /// 415 for another media type; 400 for an invalid body.
     pub(crate) fn object(&self, class: &str) -> Result<Object, Error> {
         self.takes("application/json")?;
         let mut object = json::object(&self.body, class)?;
@@ -79,24 +79,24 @@ impl Context {
     /// The body as the input of an operation.
     ///
     /// # Errors
-    /// 415; 400 with the fault.
+    /// 415 for another media type; 400 for an invalid body.
     pub(crate) fn input<I: Input>(&self) -> Result<I, Error> {
         Ok(I::from_object(self.object(I::CLASS)?)?)
     }
 
-    /// The body as a map of strings, with its `null` entries.
+    /// Reads the body as a map of strings, keeping its `null` entries.
     ///
     /// # Errors
-    /// 415; 400 with the fault.
+    /// 415 for another media type; 400 for an invalid body.
     pub(crate) fn string_map(&self) -> Result<Object, Error> {
         self.takes("application/json")?;
         Ok(json::object(&self.body, "{t}")?)
     }
 
-    /// The body as a list, without the `null` fields of its elements.
+    /// Reads the body as a list, without the `null` fields of its elements.
     ///
     /// # Errors
-    /// 415; 400 with the fault.
+    /// 415 for another media type; 400 for an invalid body.
     pub(crate) fn list(&self, element: &str) -> Result<Vec<Value>, Error> {
         self.takes("application/json")?;
         let mut list = json::list(&self.body, element)?;
@@ -104,7 +104,7 @@ impl Context {
         Ok(list)
     }
 
-    /// Refuses a body of another media type; one without any is taken.
+    /// Rejects a body of another media type. A missing `Content-Type` is accepted.
     ///
     /// # Errors
     /// 415.
@@ -115,18 +115,18 @@ impl Context {
         if fits { Ok(()) } else { Err(Error::wrong_media_type()) }
     }
 
-    /// 201 with the request's own address and `/{id}`.
+    /// Returns 201 with the request URL plus `/{id}` as `Location`.
     pub(crate) fn created(&self, id: &str) -> Reply {
         Reply::Created(self.below(id))
     }
 
-    /// The request's own address and `/{id}`.
+    /// Returns the request URL plus `/{id}`.
     pub(crate) fn below(&self, id: &str) -> String {
         let below = format!("{}/{}", self.url.trim_end_matches('/'), keyraft_web::extract::segment(id));
         below.trim_end_matches('/').to_owned()
     }
 
-    /// The user of the path.
+    /// Returns the user in the path.
     ///
     /// # Errors
     /// 404.
@@ -135,7 +135,7 @@ impl Context {
         self.core.user(&self.realm, &id).await?.ok_or_else(|| Error::not_found("User not found"))
     }
 
-    /// The client of the path. One that authority is made of is there to be read only.
+    /// Returns the client in the path. Management clients, whose roles define admin permissions, are read-only.
     ///
     /// # Errors
     /// 404; 403.
@@ -147,10 +147,10 @@ impl Context {
         Ok(client)
     }
 
-    /// The client that a variable names by its row.
+    /// Returns the client whose UUID is in the path parameter `variable`.
     ///
     /// # Errors
-    /// 404 with `sentence`.
+    /// 404 with `message`.
     pub(crate) async fn client_named(
         &self,
         variable: &str,
@@ -160,10 +160,10 @@ impl Context {
         self.core.client_by_id(&self.realm, &id).await?.ok_or_else(|| Error::not_found(sentence))
     }
 
-    /// The group that a variable names.
+    /// Returns the group whose id is in the path parameter `variable`.
     ///
     /// # Errors
-    /// 404 with `sentence`; 400 for a group of an organization.
+    /// 404 with `message`; 400 for an organization's group.
     pub(crate) fn group_named(&self, variable: &str, sentence: &str) -> Result<&keyraft_model::Group, Error> {
         let id = GroupId::from(self.parameter(variable));
         if self.realm.organization_groups.find(&id).is_some() {
@@ -174,10 +174,10 @@ impl Context {
         self.realm.groups.find(&id).ok_or_else(|| Error::not_found(sentence))
     }
 
-    /// The client scope that a variable names.
+    /// Returns the client scope whose id is in the path parameter `variable`.
     ///
     /// # Errors
-    /// 404 with `sentence`.
+    /// 404 with `message`.
     pub(crate) fn scope_named(
         &self,
         variable: &str,

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
 
-/// `GET …/credentials`: how each is checked, never what it is.
+/// `GET …/credentials`: the metadata of each credential, never its secret.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let held = cx.core.list_credentials(&cx.actor, &cx.realm, &record.user.id).await?;
@@ -60,7 +60,7 @@ fn found(done: Result<(), CoreError>) -> Result<Reply, Error> {
     }
 }
 
-/// `PUT …/reset-password`. The `type` is not looked at, as in Keycloak: it is always the password.
+/// `PUT …/reset-password`. As in Keycloak, `type` is ignored and the password is always set.
 pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let missing = || Error::plain("No password provided");
@@ -85,14 +85,14 @@ pub(crate) fn refused(error: CoreError) -> Error {
     }
 }
 
-/// `PUT …/disable-credential-types`: only directories disable kinds; here there is nothing to disable.
+/// `PUT …/disable-credential-types`: does nothing, because only user storage providers can disable types.
 pub(crate) async fn disable_types(cx: Context) -> Result<Reply, Error> {
     cx.user().await?;
     cx.list("t")?;
     Ok(Reply::Nothing)
 }
 
-/// `GET …/configured-user-storage-credential-types`: no user lives in a directory.
+/// `GET …/configured-user-storage-credential-types`: always empty, because there are no user storage providers.
 pub(crate) async fn storage_types(cx: Context) -> Result<Reply, Error> {
     cx.user().await?;
     Ok(Reply::Json(json!([])))

@@ -1,4 +1,4 @@
-//! `default-groups`: what every new user joins.
+//! `default-groups`: the groups that every new user joins.
 
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
-//! From a request to its operation: who asks, where it leads, whether he may, what came along.
+//! Dispatches a request to its operation: authenticates, routes, authorizes and reads the body.
 //!
-//! The order is Keycloak's where it can be seen from outside: without a valid token 401 whatever the path, then
-//! the realm, then the path. The right is asked for before the body is read: a stranger's body is not parsed.
+//! The observable order is Keycloak's: 401 without a valid token regardless of the path, then the realm, then the path.
+//! The permission is checked before the body is read, so an unauthorized caller's body is never parsed.
 
 use std::sync::Arc;
 
@@ -31,20 +31,22 @@ use crate::{
     unbuilt,
 };
 
-/// The largest body of an operation.
+/// The maximum size of a request body.
 const MAX_BODY: usize = 2 * 1024 * 1024;
-/// The largest body of an import.
+/// The maximum size of an import's body.
 const MAX_IMPORT: usize = 64 * 1024 * 1024;
 
-/// Answers a request to the admin API.
+/// Handles a request to the admin API.
 pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     if parts.method == Method::OPTIONS {
         return bearer::preflight(&parts.headers, routes::cors_methods(&parts.headers));
     }
     let Some(origin) = parts.extensions.get::<RequestOrigin>().cloned() else {
-        return Error::Core(keyraft_core::Error::Internal("no layers settle the origin".to_owned()))
-            .into_response();
+        return Error::Core(keyraft_core::Error::Internal(
+            "the request origin middleware is missing".to_owned(),
+        ))
+        .into_response();
     };
     let foreign = bearer::foreign_origin(&origin, &parts.headers).cloned();
     let response = match let_in(&oidc, &origin, &parts).await {
@@ -68,7 +70,7 @@ async fn let_in(oidc: &Oidc, origin: &RequestOrigin, parts: &Parts) -> Result<Be
     })
 }
 
-/// Lets scripts of `origin` read the response.
+/// Adds the CORS headers that let `origin` read the response.
 fn opened(mut response: Response, origin: Option<HeaderValue>) -> Response {
     if let Some(origin) = origin {
         let headers = response.headers_mut();
@@ -139,13 +141,14 @@ fn resource_path(path: &str) -> Option<String> {
     path.trim_matches('/').splitn(4, '/').nth(3).map(str::to_owned)
 }
 
-/// The segments of a path, each decoded on its own; `None` when one is no text.
+/// Splits a path and decodes each segment separately; `None` if one is not valid UTF-8.
 pub(crate) fn segments(path: &str) -> Option<Vec<String>> {
     let segments = path.split('/').filter(|segment| !segment.is_empty());
     segments.map(|segment| Some(percent_decode_str(segment).decode_utf8().ok()?.into_owned())).collect()
 }
 
-/// 403, or 404 for a user, client or organization that is not there when the caller may list them: he knows that anyway.
+/// Returns 403, or 404 for a missing user, client or organization if the caller may list them and could find out
+/// anyway.
 async fn denied(
     oidc: &Oidc,
     realm: &RealmView,
@@ -171,8 +174,9 @@ async fn denied(
     Ok(Error::forbidden())
 }
 
-/// Where no row fits, Keycloak has looked for what the path goes through by then, and says if that is not there.
-/// Here it says so to those who may list such things: nobody else learns which ids there are.
+/// Returns Keycloak's 404 for a missing parent resource in a path that matches no route.
+///
+/// Only callers who may list such resources get it, which prevents id enumeration.
 async fn gone(
     oidc: &Oidc,
     realm: &RealmView,

@@ -1,4 +1,4 @@
-//! Mail that an administrator has sent: links for a user, and a trial of the realm's settings.
+//! Emails that an administrator triggers: action links for a user, and a test of the realm's SMTP settings.
 
 use http::StatusCode;
 use keyraft_core::{
@@ -14,7 +14,7 @@ use keyraft_web::{
 
 use crate::{context::Context, error::Error, json::Fault, reply::Reply};
 
-/// `PUT users/{id}/execute-actions-email`: asks the user to do something, by a link.
+/// `PUT users/{id}/execute-actions-email`: emails the user a link to perform required actions.
 pub(crate) async fn execute_actions(cx: Context) -> Result<Reply, Error> {
     let (record, options) = (cx.user().await?, link_options(&cx)?);
     let listed = match cx.list("t") {
@@ -31,14 +31,14 @@ pub(crate) async fn execute_actions(cx: Context) -> Result<Reply, Error> {
     actions_reply(cx.core.send_action_email(&cx.actor, &cx.realm, &record, link, &cx).await?)
 }
 
-/// `PUT users/{id}/reset-password-email`: the same, for a new password.
+/// `PUT users/{id}/reset-password-email`: emails the user a link to set a new password.
 pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
     let (record, options) = (cx.user().await?, link_options(&cx)?);
     let link = (LinkAction::ResetPassword, &options);
     actions_reply(cx.core.send_action_email(&cx.actor, &cx.realm, &record, link, &cx).await?)
 }
 
-/// `PUT users/{id}/send-verify-email`: asks the user to confirm his address.
+/// `PUT users/{id}/send-verify-email`: emails the user a link to verify their email address.
 pub(crate) async fn verify(cx: Context) -> Result<Reply, Error> {
     let (record, options) = (cx.user().await?, link_options(&cx)?);
     let link = (LinkAction::VerifyEmail, &options);
@@ -46,7 +46,7 @@ pub(crate) async fn verify(cx: Context) -> Result<Reply, Error> {
     sent.map(|()| Reply::Nothing).map_err(|_| failed("Failed to send verify email".to_owned()))
 }
 
-/// `POST testSMTPConnection`: sends the administrator a message by the settings in the body.
+/// `POST testSMTPConnection`: emails the administrator using the SMTP settings in the body.
 pub(crate) async fn test_connection(cx: Context) -> Result<Reply, Error> {
     let given = cx.object("{t}")?;
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
@@ -97,7 +97,7 @@ impl EmailContext for Context {
     }
 }
 
-/// 500 with Keycloak's sentence: the mail was not sent.
+/// Returns a 500 with Keycloak's message for an email that was not sent.
 pub(crate) fn failed(sentence: String) -> Error {
     Error::Message(StatusCode::INTERNAL_SERVER_ERROR, sentence)
 }

@@ -1,7 +1,7 @@
-//! What can go wrong in the admin API, and Keycloak's two shapes of saying so.
+//! Errors of the admin API, in Keycloak's two response formats.
 //!
-//! `{"errorMessage":…}` is what its resources answer on purpose, `{"error":…}` what its exceptions become. An
-//! operation that has a sentence of its own says it; everything else is mapped here, exhaustively.
+//! Keycloak's resources return `{"errorMessage":…}` deliberately, and its exceptions become `{"error":…}`. Operations
+//! supply their specific messages; all other errors are mapped here, exhaustively.
 
 use axum::{body::Body, response::Response};
 use http::{HeaderValue, StatusCode, header};
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::{json::Fault, reply};
 
-/// An answer that is none of the good ones.
+/// An error response of the admin API.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     /// `{"error":…}`.
@@ -22,21 +22,21 @@ pub(crate) enum Error {
     /// `{"errorMessage":…}`.
     #[error("{0}: {1}")]
     Message(StatusCode, String),
-    /// A body that does not read.
+    /// An invalid request body.
     #[error(transparent)]
     Body(#[from] Fault),
-    /// What `core` refused.
+    /// An error from `core`.
     #[error(transparent)]
     Core(#[from] keyraft_core::Error),
 }
 
 impl Error {
-    /// 404 with a sentence, such as `User not found`.
+    /// 404 with a message, such as `User not found`.
     pub(crate) fn not_found(sentence: &str) -> Self {
         Self::Plain(StatusCode::NOT_FOUND, sentence.to_owned())
     }
 
-    /// 404 of a path that leads nowhere.
+    /// 404 for an unknown path.
     pub(crate) fn no_path() -> Self {
         Self::not_found("HTTP 404 Not Found")
     }
@@ -72,24 +72,24 @@ impl Error {
         Self::Plain(StatusCode::BAD_REQUEST, sentence.into())
     }
 
-    /// 400 for what Keycloak answers 500 to here and there: a wrong request is the caller's to mend.
+    /// 400 for a malformed request to which Keycloak responds with 500.
     pub(crate) fn confused() -> Self {
         let advice =
             "Something in the request is missing, null, or of a kind that is not known here".to_owned();
         Self::Described(StatusCode::BAD_REQUEST, "unknown_error", advice)
     }
 
-    /// 409 of an update to a taken name.
+    /// 409 for an update to a name that is already in use.
     pub(crate) fn duplicate() -> Self {
         Self::Described(StatusCode::CONFLICT, "conflict", "Duplicate resource error".to_owned())
     }
 
-    /// What an operation says of its own when no body came.
+    /// Replaces the error for an empty body with an operation-specific one.
     pub(crate) fn of_nothing(self, sentence: impl FnOnce() -> Self) -> Self {
         if matches!(self, Self::Body(Fault::Empty)) { sentence() } else { self }
     }
 
-    /// As an HTTP response; what is our own fault is logged here.
+    /// Converts to an HTTP response and logs server errors.
     pub(crate) fn into_response(self) -> Response {
         let (status, body) = self.face();
         if status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED {
@@ -207,7 +207,7 @@ fn log(error: &Error, status: StatusCode) {
         chain.push_str(&cause.to_string());
         source = cause.source();
     }
-    tracing::error!(status = status.as_u16(), error = chain, "an admin operation failed");
+    tracing::error!(status = status.as_u16(), error = chain, "admin API operation failed");
 }
 
 #[cfg(test)]

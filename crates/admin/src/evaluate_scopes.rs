@@ -1,4 +1,4 @@
-//! `clients/{id}/evaluate-scopes`: what a client's tokens would hold for a scope that it asks for.
+//! `clients/{id}/evaluate-scopes`: previews the contents of a client's tokens for a requested scope.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ pub(crate) async fn userinfo(cx: Context) -> Result<Reply, Error> {
     shown(&cx, Example::UserInfo).await
 }
 
-/// A token says what the user's attributes are: only who may read users may look.
+/// Generates an example token. It reveals the user's attributes, so the caller must be allowed to view users.
 async fn shown(cx: &Context, kind: Example) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let user = cx.query.filled("userId").ok_or_else(|| Error::not_found("No userId provided"))?;
@@ -54,13 +54,13 @@ async fn shown(cx: &Context, kind: Example) -> Result<Reply, Error> {
     }))
 }
 
-/// The client that the query wants the token for; one that is not there is passed over.
+/// Returns the client named by the `audience` parameter. An unknown client is ignored.
 async fn audience(cx: &Context) -> Result<Option<String>, Error> {
     let Some(named) = cx.query.filled("audience") else { return Ok(None) };
     Ok(cx.core.client(&cx.realm, named).await?.map(|client| client.client.client_id.clone()))
 }
 
-/// An access token that is for one client alone, with no other client's roles; `None`: it is not for that one.
+/// Restricts an access token to one audience and drops other clients' roles; `None` if the token lacks that audience.
 fn narrowed(mut claims: Value, audience: &str) -> Option<Value> {
     let is_for = match claims.get("aud") {
         Some(Value::Array(all)) => all.iter().any(|one| one == audience),
@@ -74,7 +74,7 @@ fn narrowed(mut claims: Value, audience: &str) -> Option<Value> {
     Some(claims)
 }
 
-/// `GET …/protocol-mappers`: every mapper that takes part, and whose it is.
+/// `GET …/protocol-mappers`: every effective mapper and its container.
 pub(crate) async fn mappers(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let scopes = GrantedScopes::of(&cx.realm, &client, cx.query.get("scope"));
@@ -104,7 +104,7 @@ pub(crate) async fn granted(cx: Context) -> Result<Reply, Error> {
     roles(&cx, true).await
 }
 
-/// `GET …/scope-mappings/{roleContainerId}/not-granted`: those that they may not.
+/// `GET …/scope-mappings/{roleContainerId}/not-granted`: roles that the client's tokens may not carry.
 pub(crate) async fn not_granted(cx: Context) -> Result<Reply, Error> {
     roles(&cx, false).await
 }
@@ -118,7 +118,7 @@ async fn roles(cx: &Context, wanted: bool) -> Result<Reply, Error> {
     Ok(Reply::Json(representation::roles(&cx.realm, roles, true)))
 }
 
-/// The roles that a client's tokens may carry; `None`: every role.
+/// Returns the roles that a client's tokens may carry; `None` means all roles.
 fn carried(cx: &Context, client: &Arc<ClientView>) -> Option<Vec<RoleId>> {
     if client.client.full_scope_allowed {
         return None;
@@ -130,7 +130,7 @@ fn carried(cx: &Context, client: &Arc<ClientView>) -> Option<Vec<RoleId>> {
     Some(cx.realm.roles.effective(named).into_iter().map(|role| role.id.clone()).collect())
 }
 
-/// The realm by its name, or a client by its id.
+/// Resolves the role container: the realm by name, or a client by id.
 async fn container(cx: &Context) -> Result<Option<ClientUuid>, Error> {
     if cx.parameter("roleContainerId") == cx.realm.realm.realm {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! `events`, `admin-events`, and what a realm records of either.
+//! `events`, `admin-events` and the realm's event configuration.
 
 use keyraft_core::{
     Error as CoreError,
@@ -24,7 +24,7 @@ pub(crate) async fn set_config(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `GET events`: the newest first, 100 at most where no number is asked for.
+/// `GET events`: newest first, at most 100 by default.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(LONGEST_PAGE))?;
     let named = words(&cx.query, "type", EventType::from_name)?;
@@ -108,7 +108,7 @@ fn ascending(query: &Query) -> Result<bool, Error> {
     }
 }
 
-/// `dateFrom` and `dateTo`; of days the first and the last moment.
+/// Returns `dateFrom` and `dateTo`. A date without a time means the start and the end of that day, respectively.
 fn dates(query: &Query) -> Result<(Option<i64>, Option<i64>), Error> {
     Ok((query.date("dateFrom", false)?, query.date("dateTo", true)?))
 }

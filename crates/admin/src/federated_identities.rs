@@ -1,4 +1,4 @@
-//! `users/{id}/federated-identity`: which accounts elsewhere a user is linked with.
+//! `users/{id}/federated-identity`: the identity provider accounts that a user is linked to.
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, links};

@@ -1,4 +1,4 @@
-//! Bodies that are forms with files (`multipart/form-data`, RFC 7578), which a few operations take.
+//! Parses the `multipart/form-data` bodies (RFC 7578) that a few operations accept.
 
 use std::convert::Infallible;
 
@@ -8,11 +8,11 @@ use http::header;
 
 use crate::context::Context;
 
-/// A field, and what it holds.
+/// A form field.
 #[derive(Debug)]
 pub(crate) struct Field {
     name: String,
-    /// What it holds.
+    /// The raw value.
     pub(crate) content: Bytes,
 }
 
@@ -21,7 +21,7 @@ pub(crate) struct Field {
 pub(crate) struct Form(Vec<Field>);
 
 impl Form {
-    /// The form that a request brings; none: its body is something else.
+    /// Parses the request's form; `None` if the body has another media type.
     pub(crate) fn of(cx: &Context) -> Option<Self> {
         let kind = cx.headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
         let (kind, parameters) = kind.split_once(';')?;
@@ -34,12 +34,12 @@ impl Form {
         Some(Self(read(cx.body.clone(), boundary.trim_matches('"'))))
     }
 
-    /// What the field of that name holds.
+    /// Returns the raw value of a field.
     pub(crate) fn get(&self, name: &str) -> Option<&[u8]> {
         self.0.iter().find(|field| field.name == name).map(|field| &*field.content)
     }
 
-    /// What the field of that name holds, as text.
+    /// Returns the value of a field as a trimmed string.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
         std::str::from_utf8(self.get(name)?).ok().map(str::trim)
     }

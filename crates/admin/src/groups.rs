@@ -1,4 +1,4 @@
-//! `groups`: the tree, its members, and finding one by its path.
+//! `groups`: the group tree, members and lookup by path.
 
 use std::collections::HashMap;
 
@@ -16,7 +16,7 @@ use crate::{
     users::{self, attributes},
 };
 
-/// `client_id`s of the clients whose roles these groups hold.
+/// Returns the `client_id` of each client whose roles these groups have.
 pub(crate) async fn client_ids(
     cx: &Context,
     groups: &[&Group],
@@ -26,7 +26,7 @@ pub(crate) async fn client_ids(
     Ok(cx.core.client_ids(&cx.realm, clients).await?)
 }
 
-/// What the query wants to see of each group of a list.
+/// The level of detail that the query requests for listed groups.
 struct Wanted {
     full: bool,
     counted: bool,
@@ -41,7 +41,8 @@ impl Wanted {
     }
 }
 
-/// `GET groups`: top-level groups, or what a search finds with the way to it. Who may only query sees none.
+/// `GET groups`: the top-level groups, or search results with their ancestors. A caller who may only query gets an
+/// empty list.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     if !cx.actor.has(Permission::ViewGroups) {
@@ -69,7 +70,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     }
 }
 
-/// Groups that `search` or `q` finds, by name; `None` when the query searches for nothing.
+/// Returns the groups that match `search` or `q`, sorted by name; `None` if the query has neither.
 fn searched(cx: &Context, exact: bool) -> Option<Vec<&Group>> {
     let (q, search) = (cx.query.filled("q"), cx.query.filled("search").map(str::trim));
     if q.is_none() && search.is_none() {
@@ -101,18 +102,18 @@ async fn shown<'a>(
     Ok(Reply::Json(groups.iter().map(|group| tree(cx, group, shape, &owned)).collect::<Value>()))
 }
 
-/// A group with those in it that `inner` names.
+/// Represents a group with the subgroups that `inner` selects.
 fn tree(cx: &Context, group: &Group, shape: GroupShape<'_>, inner: &dyn Fn(&Group) -> Vec<Group>) -> Value {
     let below = inner(group).iter().map(|child| tree(cx, child, shape, inner)).collect();
     representation::group(&cx.realm, group, shape, below)
 }
 
-/// Whether a group's name is `text`, or holds it with case ignored; `*` stands for anything.
+/// Whether a group's name equals `text` or, unless `exact`, contains it ignoring case, with `*` as a wildcard.
 pub(crate) fn is_named(group: &Group, text: &str, exact: bool) -> bool {
     if exact { group.name == text } else { holds(&group.name.to_lowercase(), &text.to_lowercase()) }
 }
 
-/// Whether the parts of a pattern stand in a name, one behind the other.
+/// Whether the `*`-separated parts of a pattern occur in a name, in order.
 fn holds(name: &str, pattern: &str) -> bool {
     let mut rest = Some(name);
     for part in pattern.split('*') {
@@ -124,7 +125,7 @@ fn holds(name: &str, pattern: &str) -> bool {
 /// `GET groups/count`.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let count = match cx.query.filled("search") {
-        // Keycloak counts those that hold it, whatever `exact` says.
+        // Keycloak counts substring matches regardless of `exact`.
         Some(_) => searched(&cx, false).map_or(0, |found| found.len()),
         None if cx.query.flag("top") == Some(true) => cx.realm.groups.children(None).len(),
         None => cx.realm.groups.iter().count(),
@@ -132,7 +133,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(json!({"count": count})))
 }
 
-/// `POST groups`: a new top-level group; with an id an existing one becomes top-level.
+/// `POST groups`: creates a top-level group or, given an id, moves an existing group to the top level.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let input: GroupInput = cx.input()?;
     if let Some(moved) = moved(&cx, &input, None).await? {
@@ -142,8 +143,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     Ok(cx.created(group.id.as_str()))
 }
 
-/// `POST groups/{group-id}/children`: a new group in this one, which is sent back; with an id an existing one
-/// moves here.
+/// `POST groups/{group-id}/children`: creates and returns a subgroup or, given an id, moves an existing group here.
 pub(crate) async fn add_child(cx: Context) -> Result<Reply, Error> {
     let parent = cx.group_named("group-id", "Could not find group by id")?.id.clone();
     let input: GroupInput = cx.input()?;
@@ -201,13 +201,13 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `GET groups/{group-id}/children`: whole ones unless the query wants them brief.
+/// `GET groups/{group-id}/children`: full representations unless the query requests brief ones.
 pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_named("group-id", "Could not find group by id")?;
     let page = cx.query.page(None)?;
     let search = cx.query.get("search").unwrap_or_default();
     let exact = cx.query.flag("exact").unwrap_or(false);
-    // In a group a name is searched by its beginning.
+    // Subgroups are searched by name prefix.
     let (first, rest) = search.split_once('*').unwrap_or((search, ""));
     let (first, rest) = (first.to_lowercase(), rest.to_lowercase());
     let fits = |child: &&Group| {
@@ -226,7 +226,7 @@ pub(crate) async fn members(cx: Context) -> Result<Reply, Error> {
     users::listed(&cx, &members, false).await
 }
 
-/// `GET group-by-path/{path}`. Who may not view groups does not learn which there are.
+/// `GET group-by-path/{path}`. A caller who may not view groups gets 404, which prevents enumeration.
 pub(crate) async fn by_path(cx: Context) -> Result<Reply, Error> {
     let group = cx.realm.groups.find_by_path(cx.parameter("path"));
     let group = group.filter(|_| cx.actor.has(Permission::ViewGroups));
@@ -236,7 +236,7 @@ pub(crate) async fn by_path(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(representation::group(&cx.realm, group, shape, vec![])))
 }
 
-/// Keycloak's answer to what `core` says of a group that is gone meanwhile.
+/// Maps the error for a concurrently deleted group to Keycloak's response.
 pub(crate) fn gone(error: CoreError) -> Error {
     match error {
         CoreError::NotFound(_) => Error::Plain(StatusCode::NOT_FOUND, "Group not found".to_owned()),

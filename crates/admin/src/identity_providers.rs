@@ -1,4 +1,4 @@
-//! `identity-provider`: instances, and what kinds there are.
+//! `identity-provider`: instances and provider types.
 
 mod configs;
 mod mappers;
@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use crate::{components, context::Context, error::Error, json::Fault, reply::Reply};
 
-/// What a provider can be used for, in filters.
+/// The values of the `type` filter.
 const TYPES: [&str; 6] = [
     "ANY",
     "USER_AUTHENTICATION",
@@ -28,15 +28,15 @@ const TYPES: [&str; 6] = [
     "JWT_AUTHORIZATION_GRANT",
 ];
 
-/// What a provider can do, in filters.
+/// The values of the `capability` filter.
 const CAPABILITIES: [&str; 1] = ["USER_LINKING"];
 
-/// The provider that the path names by alias or `internalId`.
+/// Returns the provider whose alias or `internalId` is in the path.
 fn found(cx: &Context) -> Result<IdentityProvider, Error> {
     brokers::find_by_alias_or_id(&cx.realm.realm, cx.parameter("alias")).ok_or_else(Error::no_path)
 }
 
-/// `GET instances`: by alias; `search` is a beginning, with `*` any text, in quotes the whole.
+/// `GET instances`: sorted by alias. `search` is a prefix, a pattern with `*`, or an exact alias in quotes.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
@@ -57,7 +57,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(found.iter().map(|broker| Value::from(brokers::shown(broker, brief))).collect()))
 }
 
-/// Whether a provider can be used so; one that says nothing is for people who sign in.
+/// Whether a provider has this type. One without declared types is for user authentication.
 fn is_of(broker: &IdentityProvider, wanted: &str) -> bool {
     let types = brokers::types(broker);
     wanted == "ANY"
@@ -80,7 +80,7 @@ fn is_named(alias: &str, search: &str) -> bool {
     })
 }
 
-/// The body; without one Keycloak falls over.
+/// Reads the body. A missing body is a 400 here and a 500 in Keycloak.
 fn given(cx: &Context) -> Result<IdentityProviderInput, Error> {
     match cx.input() {
         Err(Error::Body(Fault::Empty)) => Err(Error::confused()),
@@ -125,7 +125,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `GET instances/{alias}/export`: only SAML has something to give out, and that is not built.
+/// `GET instances/{alias}/export`: only SAML providers have an export, and SAML is not implemented.
 pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
     if found(&cx)?.provider_id == "saml" {
         let what = "SAML is not part of this release".to_owned();
@@ -134,7 +134,7 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `GET instances/{alias}/reload-keys`: none are kept, so none are read anew.
+/// `GET instances/{alias}/reload-keys`: no keys are cached, so none are reloaded.
 pub(crate) async fn reload_keys(cx: Context) -> Result<Reply, Error> {
     match found(&cx)?.provider_id.as_str() {
         "oidc" | "keycloak-oidc" | "saml" | "jwt-authorization-grant" | "kubernetes" => {

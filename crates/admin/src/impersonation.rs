@@ -1,4 +1,4 @@
-//! `users/{id}/impersonation`: the administrator's browser goes on as that user.
+//! `users/{id}/impersonation`: signs the administrator's browser in as the user.
 
 use http::HeaderMap;
 use keyraft_oidc::impersonation;

@@ -11,7 +11,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(json!(cx.realm.realm.initial_access_tokens())))
 }
 
-/// `POST clients-initial-access`: the token is told this once.
+/// `POST clients-initial-access`: the token is returned only in this response.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let input = cx.input().map_err(|error| error.of_nothing(Error::confused))?;
     let made = cx.core.create_initial_access(&cx.actor, &cx.realm, &input).await;
@@ -35,7 +35,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `POST clients/{id}/registration-access-token`: a new one, told this once.
+/// `POST clients/{id}/registration-access-token`: issues a new token, which is returned only in this response.
 pub(crate) async fn registration_token(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let (client, token) = cx.core.renew_registration_token(&cx.actor, &cx.realm, &view.client).await?;

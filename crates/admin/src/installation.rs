@@ -19,7 +19,7 @@ pub(crate) struct Format {
     write: fn(&Map<String, Value>) -> String,
 }
 
-/// The formats that are built.
+/// The implemented formats.
 pub(crate) const FORMATS: [Format; 3] = [
     Format {
         id: "keycloak-oidc-keycloak-json",
@@ -41,7 +41,7 @@ pub(crate) const FORMATS: [Format; 3] = [
     },
 ];
 
-/// Those of other protocols, which are not built.
+/// The formats of other protocols, which are not implemented.
 const OTHERS: [&str; 8] = [
     "keycloak-saml",
     "keycloak-saml-subsystem",
@@ -53,10 +53,10 @@ const OTHERS: [&str; 8] = [
     "docker-v2-compose-yaml",
 ];
 
-/// The name of a deployment that whoever installs it fills in.
+/// The placeholder for the deployment name.
 const MODULE: &str = "WAR MODULE NAME.war";
 
-/// `GET …`. A secret that opens more authority than the caller has is masked.
+/// `GET …`. The secret is masked if it grants permissions that the caller lacks.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let visible = cx.core.visible_client(&cx.actor, &cx.realm, &client.client).await?;
@@ -118,7 +118,7 @@ fn credentials(client: &Client) -> Value {
     }
 }
 
-/// JSON as Keycloak's library writes it: two blanks deeper a level, a blank on both sides of the colon.
+/// Formats JSON as Keycloak does: two spaces per level, and a space on both sides of the colon.
 fn pretty(settings: &Map<String, Value>) -> String {
     let mut text = String::new();
     write(&mut text, settings, 0);
@@ -154,7 +154,7 @@ fn required(settings: &Map<String, Value>) -> String {
     settings.get("ssl-required").map(plain).unwrap_or_default().to_uppercase()
 }
 
-/// The part of an application server's configuration.
+/// Formats the settings as an application server's XML subsystem configuration.
 fn subsystem(settings: &Map<String, Value>) -> String {
     let mut text = format!("<secure-deployment name=\"{MODULE}\">\n");
     let put = |text: &mut String, name: &str| {
@@ -185,7 +185,7 @@ fn subsystem(settings: &Map<String, Value>) -> String {
     text
 }
 
-/// The same as commands of that server's shell.
+/// Formats the settings as commands for that server's CLI.
 fn commands(settings: &Map<String, Value>) -> String {
     let deployment = format!("/subsystem=keycloak/secure-deployment=\"{MODULE}\"/");
     let get = |name: &str| settings.get(name).map(plain).unwrap_or_default();

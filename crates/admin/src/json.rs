@@ -5,7 +5,7 @@ mod schema;
 pub(crate) use keyraft_core::json::{Fault, Object, lenient_object, list, object, ordered, value};
 pub(crate) use schema::{schema, schemas};
 
-/// The string field of that name.
+/// Returns the string field `name`.
 pub(crate) fn text<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
     object.get(name)?.as_str()
 }

@@ -1,4 +1,4 @@
-//! Files of keys and certificates that are uploaded: PEM of a certificate or public key, and JWK Sets.
+//! Parses uploaded key files: PEM certificates, PEM public keys and JWK Sets.
 
 use http::StatusCode;
 use keyraft_crypto::{
@@ -9,19 +9,19 @@ use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, form::Form};
 
-/// What a file holds.
+/// The contents of a key file.
 #[derive(Debug, Default)]
 pub(crate) struct KeyFile {
-    /// A certificate, base64 of its DER.
+    /// A certificate, as base64-encoded DER.
     pub(crate) certificate: Option<String>,
-    /// A public key: base64 of its DER that belongs to the certificate, or PEM as it came.
+    /// The certificate's public key as base64-encoded DER, or an uploaded PEM key unchanged.
     pub(crate) public_key: Option<String>,
-    /// A JWK Set as it came.
+    /// An uploaded JWK Set, unchanged.
     pub(crate) jwks: Option<String>,
 }
 
 impl KeyFile {
-    /// As Keycloak's `CertificateRepresentation`.
+    /// Converts to Keycloak's `CertificateRepresentation`.
     pub(crate) fn shown(self) -> Map<String, Value> {
         let mut shown = Map::new();
         for (name, value) in
@@ -33,10 +33,10 @@ impl KeyFile {
     }
 }
 
-/// The file of a form with `keystoreFormat` and `file`.
+/// Parses the file in a form with `keystoreFormat` and `file`.
 ///
 /// # Errors
-/// Keycloak's answers; 501 for keystores, which are not read.
+/// Keycloak's errors; 501 for keystores, which cannot be read.
 pub(crate) fn uploaded(cx: &Context) -> Result<KeyFile, Error> {
     let form = Form::of(cx);
     let field = |name: &str| form.as_ref().and_then(|form| form.get(name));

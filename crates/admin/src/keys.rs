@@ -1,4 +1,4 @@
-//! `keys`: what a realm signs and encrypts with, never the private parts.
+//! `keys`: a realm's signing and encryption keys, without their private parts.
 
 use keyraft_core::keys::RealmKey;
 use keyraft_crypto::encoding;

@@ -1,4 +1,4 @@
-//! What the specification describes and Keycloak 26.7 does not have yet: the method is wrong there, and here.
+//! Operations that the specification describes but Keycloak 26.7 does not have yet. Both servers return 405.
 
 use crate::{context::Context, error::Error, reply::Reply};
 

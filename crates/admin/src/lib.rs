@@ -1,9 +1,9 @@
 //! The admin REST API, one file per resource.
 //!
-//! A request is authenticated, matched against the one `routes` table, checked for the right that its row
-//! asks, and handed to the row's operation. Operations read bodies strictly (`json`), have `core` do the
-//! work, and write Keycloak's representations (`representation`). This room decides nothing about
-//! identities itself, and believes no claim of a token: authority is what the caller holds as stored now.
+//! A request is authenticated, matched against the `routes` table, checked for the route's permission and passed to its
+//! operation. Operations read bodies strictly (`json`), call `core`, and return Keycloak's representations
+//! (`representation`). This crate makes no decisions about identities and trusts no token claim: permissions come from
+//! the caller's currently stored roles.
 
 mod admin_urls;
 mod attack_detection;
@@ -78,9 +78,9 @@ pub fn body_schemas() -> serde_json::Map<String, serde_json::Value> {
     json::schemas()
 }
 
-/// The admin API below `/admin`. `Oidc` says who presents a token.
+/// Returns the router of the admin API below `/admin`. `Oidc` authenticates bearer tokens.
 ///
-/// `/admin/openapi.json` describes it. The console's pages share the prefix `/admin/{realm}/console`; of those only `whoami` is answered here.
+/// `/admin/openapi.json` describes the API. Of the paths below `/admin/{realm}/console`, only `whoami` is served here.
 pub fn router(oidc: Oidc) -> Router {
     Router::new()
         .route("/admin/realms", any(dispatch::serve))

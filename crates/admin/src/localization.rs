@@ -1,4 +1,4 @@
-//! `localization`: a realm's own texts.
+//! `localization`: a realm's message overrides.
 
 use keyraft_core::{Error as CoreError, input::AttributesInput};
 use keyraft_model::Attributes;
@@ -17,7 +17,8 @@ pub(crate) async fn locales(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(json!(cx.realm.realm.localized_locales())))
 }
 
-/// `GET localization/{locale}`; with `useRealmDefaultLocaleFallback` over those of the realm's default locale.
+/// `GET localization/{locale}`. With `useRealmDefaultLocaleFallback`, missing texts come from the realm's default
+/// locale.
 pub(crate) async fn texts(cx: Context) -> Result<Reply, Error> {
     let realm = &cx.realm.realm;
     let mut texts = Attributes::default();
@@ -29,7 +30,7 @@ pub(crate) async fn texts(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(json!(texts)))
 }
 
-/// `POST localization/{locale}`: an object of texts, or a form whose `file` holds one.
+/// `POST localization/{locale}`: accepts an object of texts, or a form whose `file` contains one.
 pub(crate) async fn put_all(cx: Context) -> Result<Reply, Error> {
     let given = match Form::of(&cx) {
         Some(form) => {
@@ -89,7 +90,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// A name that is too long is said so: Keycloak's database falls over it.
+/// Reports a name that is too long as a 400. In Keycloak it causes a database error.
 fn too_long(error: CoreError) -> Error {
     match error {
         CoreError::Invalid { rule, .. } => Error::plain(rule),

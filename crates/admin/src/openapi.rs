@@ -1,7 +1,9 @@
-//! The admin API described in `OpenAPI` 3.0, made from the route table; parameters and bodies are those of
-//! Keycloak's own description. It says of every operation whether it is built (`x-keyraft-built`).
+//! Generates the `OpenAPI` 3.0 document of the admin API from the route table.
 //!
-//! Whoever asks gets it, without a token: it says nothing about this server but its release.
+//! Parameters and bodies come from Keycloak's specification. `x-keyraft-built` says whether an operation is
+//! implemented.
+//!
+//! The document needs no token, because it reveals nothing about this server except its release.
 
 use std::sync::LazyLock;
 
@@ -17,7 +19,7 @@ use crate::{
     },
 };
 
-/// Where it is.
+/// The path of the document.
 pub(crate) const PATH: &str = "/admin/openapi.json";
 
 static DOCUMENT: LazyLock<String> = LazyLock::new(|| document().to_string());
@@ -94,7 +96,7 @@ fn operation(route: &Route, query: &[(&str, &str)], body: Body) -> Value {
     operation
 }
 
-/// An object of a class; without one, of any members.
+/// Returns the schema of a class, or of any object if `class` is empty.
 fn object(class: &str) -> Value {
     if class.is_empty() { json!({ "type": "object" }) } else { schema(class) }
 }

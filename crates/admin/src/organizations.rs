@@ -1,4 +1,4 @@
-//! `organizations`: the organizations of a realm, and what belongs to each.
+//! `organizations`: a realm's organizations and their sub-resources.
 
 mod brokers;
 mod groups;
@@ -29,10 +29,10 @@ use serde_json::json;
 
 use crate::{context::Context, error::Error, json::Fault, reply::Reply, users::attributes};
 
-/// How many organizations, or members of one, a list has at most where the query does not say.
+/// The default page size for organizations and their members.
 const DEFAULT_MAX: usize = 10;
 
-/// Refuses where the realm has them switched off.
+/// Rejects the request if organizations are disabled in the realm.
 fn switched_on(cx: &Context) -> Result<(), Error> {
     if organizations::are_on(&cx.realm) {
         return Ok(());
@@ -41,7 +41,7 @@ fn switched_on(cx: &Context) -> Result<(), Error> {
     Err(Error::Message(StatusCode::NOT_FOUND, sentence))
 }
 
-/// The organization of the path.
+/// Returns the organization in the path.
 fn found(cx: &Context) -> Result<&Organization, Error> {
     switched_on(cx)?;
     let id = OrganizationId::from(cx.parameter("org-id"));
@@ -51,13 +51,13 @@ fn found(cx: &Context) -> Result<&Organization, Error> {
         .ok_or_else(|| Error::Message(StatusCode::NOT_FOUND, "Organization not found.".to_owned()))
 }
 
-/// A list of them, brief unless the query wants them whole.
+/// Represents a list of organizations, brief unless the query requests the full form.
 fn listed<'a>(cx: &Context, organizations: impl IntoIterator<Item = &'a Organization>) -> Reply {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(true);
     Reply::Json(organizations.into_iter().map(|one| organizations::representation(one, brief)).collect())
 }
 
-/// Those that the query means: by attributes, and by text in the name or a domain. Who may only query sees none.
+/// Returns the organizations that match the query by attribute, name or domain; none for a caller who may only query.
 fn searched(cx: &Context) -> Vec<&Organization> {
     if !cx.actor.has(Permission::ViewOrganizations) {
         return Vec::new();

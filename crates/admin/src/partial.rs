@@ -1,4 +1,4 @@
-//! `partial-export` and `partialImport`: parts of a realm, out and in.
+//! `partial-export` and `partialImport`: exports and imports parts of a realm.
 
 use http::StatusCode;
 use keyraft_core::{
@@ -48,7 +48,7 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
     })))
 }
 
-/// The body: members that Keycloak does not know are passed over at the top, and nowhere below.
+/// Reads the body, ignoring unknown fields at the top level only.
 fn given(cx: &Context) -> Result<Object, Error> {
     cx.takes("application/json")?;
     let read = json::object(&cx.body, "{*}").map_err(|fault| match fault {

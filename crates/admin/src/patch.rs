@@ -15,7 +15,7 @@ pub(crate) const MEDIA_TYPE: &str = "application/merge-patch+json";
 /// The body as a patch of that class.
 ///
 /// # Errors
-/// 415; 400 with the fault.
+/// 415 for another media type; 400 for an invalid body.
 pub(crate) fn read(cx: &Context, class: &str) -> Result<Object, Error> {
     cx.takes(MEDIA_TYPE).or_else(|_| cx.takes("application/json"))?;
     let mut patch = json::object(&cx.body, class)?;

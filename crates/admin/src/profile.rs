@@ -1,4 +1,4 @@
-//! `users/profile`: which attributes users have.
+//! `users/profile`: the realm's user profile configuration.
 
 use keyraft_core::user_profile::Editor;
 use serde_json::json;

@@ -62,7 +62,7 @@ fn refused(error: CoreError) -> Error {
     }
 }
 
-/// `POST …/add-models`: all or none.
+/// `POST …/add-models`: adds all mappers or none.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let owner = owner(&cx).await?;
     let listed = cx.list(MapperInput::CLASS)?;

@@ -1,4 +1,4 @@
-//! Query parameters, read as Keycloak reads them: a number that is none answers 404.
+//! Parses query parameters as Keycloak does; an invalid number is a 404.
 
 use percent_encoding::percent_decode_str;
 
@@ -8,16 +8,16 @@ use crate::error::Error;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Query(Vec<(String, String)>);
 
-/// Which part of a list is asked for.
+/// The requested page of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Page {
-    /// How many to leave out.
+    /// The number of entries to skip.
     pub(crate) first: usize,
-    /// How many at most; `None`: all.
+    /// The maximum number of entries; `None` means all.
     pub(crate) max: Option<usize>,
 }
 
-/// How many entries a list has at most where Keycloak has such a bound.
+/// The default page size, where Keycloak has one.
 pub(crate) const DEFAULT_MAX: usize = 100;
 
 const DAY_MS: i64 = 86_400_000;
@@ -34,17 +34,18 @@ impl Query {
         )
     }
 
-    /// The first value of that name.
+    /// Returns the first value of a parameter.
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(other, _)| other == name).map(|(_, value)| value.as_str())
     }
 
-    /// Every value of that name.
+    /// Returns all values of a parameter.
     pub(crate) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
         self.0.iter().filter(move |(other, _)| other == name).map(|(_, value)| value.as_str())
     }
 
-    /// A date as `yyyy-MM-dd` or Unix milliseconds, in Unix milliseconds; of a day its first or last one.
+    /// Parses `yyyy-MM-dd` or Unix milliseconds into Unix milliseconds. A date means the start of the day, or its end
+    /// if `is_end`.
     ///
     /// # Errors
     /// 400 for anything else.
@@ -62,29 +63,29 @@ impl Query {
         at.map(Some).ok_or_else(|| Error::plain(sentence))
     }
 
-    /// The first value of that name, unless it is empty.
+    /// Returns the first value of a parameter, unless it is empty.
     pub(crate) fn filled(&self, name: &str) -> Option<&str> {
         self.get(name).filter(|value| !value.is_empty())
     }
 
-    /// A switch: `true` in any case is on, anything else off, nothing is nothing.
+    /// Parses a boolean: `true` in any case is true, any other value is false, and a missing or empty one is `None`.
     pub(crate) fn flag(&self, name: &str) -> Option<bool> {
         self.filled(name).map(|value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// A whole number of 32 bits.
+    /// Parses a 32-bit integer.
     ///
     /// # Errors
-    /// 404, Keycloak's answer to a number that is none.
+    /// 404 for an invalid number, as in Keycloak.
     pub(crate) fn number(&self, name: &str) -> Result<Option<i64>, Error> {
         let number = self.filled(name).map(str::parse::<i32>).transpose();
         Ok(number.map_err(|_| Error::no_path())?.map(i64::from))
     }
 
-    /// `first` and `max`; `default` where no `max` came. A negative `max` is none.
+    /// Parses `first` and `max`, using `default` if `max` is missing. A negative `max` means no limit.
     ///
     /// # Errors
-    /// 404 for a number that is none.
+    /// 404 for an invalid number.
     pub(crate) fn page(&self, default: Option<usize>) -> Result<Page, Error> {
         let first = usize::try_from(self.number("first")?.unwrap_or(0)).unwrap_or(0);
         let max = match self.number("max")? {
@@ -96,17 +97,17 @@ impl Query {
 }
 
 impl Page {
-    /// The part of a list that is asked for.
+    /// Returns this page of a list.
     pub(crate) fn of<T>(self, list: impl IntoIterator<Item = T>) -> Vec<T> {
         list.into_iter().skip(self.first).take(self.max.unwrap_or(usize::MAX)).collect()
     }
 
-    /// How many to leave out, as the store counts.
+    /// Returns the offset for the store.
     pub(crate) fn offset(self) -> i64 {
         i64::try_from(self.first).unwrap_or(i64::MAX)
     }
 
-    /// How many at most, as the store counts.
+    /// Returns the limit for the store.
     pub(crate) fn limit(self) -> Option<i64> {
         self.max.map(|max| i64::try_from(max).unwrap_or(i64::MAX))
     }

@@ -1,4 +1,4 @@
-//! Realms: listing, creating, reading, changing and deleting them, and a few of their small lists.
+//! Lists, creates, reads, updates and deletes realms, and serves a few small realm-level lists.
 
 mod list;
 
@@ -13,7 +13,7 @@ use serde_json::Value;
 pub(crate) use self::list::list;
 use crate::{context::Context, error::Error, json, nulls, reply::Reply, representation};
 
-/// `POST /admin/realms`: a body that does not read has one sentence, whatever is wrong with it.
+/// `POST /admin/realms`. Every invalid body gets the same error message.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     if !cx.actor.may_create_realms() {
         return Err(Error::forbidden());
@@ -30,7 +30,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     Ok(cx.created(&name))
 }
 
-/// `GET ~`: an outline for those who may not view the settings.
+/// `GET ~`. A caller who may not view the settings gets only an outline.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let whole = cx.actor.has(Permission::ViewRealm);
     Ok(Reply::Json(if whole {
@@ -84,7 +84,7 @@ pub(crate) async fn clear_crl_cache(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// Required actions by which a person registers a credential.
+/// The required actions that register a credential.
 const REGISTRATORS: [&str; 4] = [
     action_id::CONFIGURE_TOTP,
     action_id::WEBAUTHN_REGISTER,

@@ -1,8 +1,9 @@
-//! `/realms/{realm}/clients-registrations`: applications that register themselves (RFC 7591, RFC 7592, OpenID Connect
-//! Dynamic Client Registration 1.0), in OpenID Connect's words or in Keycloak's.
+//! `/realms/{realm}/clients-registrations`: dynamic client registration (RFC 7591, RFC 7592, OpenID Connect Dynamic
+//! Client Registration 1.0), in OpenID Connect's or Keycloak's format.
 //!
-//! Who registers is nobody, or whoever was given an initial access token, or an administrator; each is held to the
-//! realm's policies for his kind. What he gets is a token for this one client, replaced whenever it changed something.
+//! The caller is anonymous, holds an initial access token or is an administrator, and the realm's registration policies
+//! for that kind of caller apply. The response contains a registration access token for this one client, which is
+//! replaced after every change.
 
 mod caller;
 mod described;
@@ -32,26 +33,26 @@ use crate::{
     reply::Reply,
 };
 
-/// The largest description.
+/// The maximum size of a request body.
 const MAX_BODY: usize = 256 * 1024;
 
-/// In whose words clients are described.
+/// The format of client metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Words {
     OpenIdConnect,
     Keycloak,
 }
 
-/// What a request came with.
+/// The context of a registration request.
 struct Desk {
     oidc: Oidc,
     asked: Asked,
     words: Words,
-    /// Below which clients are found.
+    /// The base URL of registered clients.
     address: String,
 }
 
-/// Answers a request below the prefix.
+/// Handles a request below `clients-registrations`.
 pub(crate) async fn serve(State(oidc): State<Oidc>, asked: Asked, request: Request) -> Response {
     if request.method() == Method::OPTIONS {
         return bearer::preflight(request.headers(), "DELETE, POST, GET, OPTIONS, PUT");
@@ -141,7 +142,7 @@ impl Desk {
         Ok(caller)
     }
 
-    /// The description of a request, in Keycloak's words whichever it came in.
+    /// Reads the request body and converts it to a `ClientRepresentation` if necessary.
     async fn read(&self, request: Request) -> Result<Given, Error> {
         let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
         let kind = kind.unwrap_or("application/json").split(';').next().unwrap_or_default().trim();
@@ -262,7 +263,7 @@ impl From<RegistrationError> for Error {
     }
 }
 
-/// What is wrong with a description (RFC 7591 section 3.2.2).
+/// Maps a validation error to a registration error (RFC 7591 section 3.2.2).
 fn invalid(error: CoreError) -> Error {
     match error {
         CoreError::Invalid { field, rule } if field == "redirectUris" => {

@@ -1,38 +1,38 @@
-//! What an operation answers when all is well.
+//! Successful responses of admin operations.
 
 use axum::{body::Body, response::Response};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use serde_json::Value;
 
-/// An answer.
+/// A successful response.
 #[derive(Debug)]
 pub(crate) enum Reply {
     /// 200 with JSON.
     Json(Value),
     /// 200 with JSON that is produced while it is sent.
     JsonStream(Body),
-    /// 200 with JSON, its encoding not named: Keycloak does so here and there.
+    /// 200 with JSON and no `charset`, as some Keycloak operations respond.
     PlainJson(Value),
     /// 200 with text.
     Text(String),
-    /// 200 with text whose encoding is not named.
+    /// 200 with text and no `charset`.
     PlainText(String),
     /// 200 with a file.
     File(Vec<u8>),
-    /// 200 with JSON and headers of its own.
+    /// 200 with JSON and additional headers.
     With(HeaderMap, Value),
-    /// 201 with the address of what was made.
+    /// 201 with a `Location`.
     Created(String),
-    /// 201 with the address of what was made, and itself.
+    /// 201 with a `Location` and the created resource.
     CreatedWith(String, Value),
-    /// The same, its encoding named.
+    /// Like `CreatedWith`, with a `charset`.
     CreatedJson(String, Value),
     /// 204.
     Nothing,
 }
 
 impl Reply {
-    /// As an HTTP response.
+    /// Converts to an HTTP response.
     pub(crate) fn into_response(self) -> Response {
         match self {
             Self::Json(value) => readable(value.to_string(), "application/json;charset=UTF-8"),
@@ -66,7 +66,7 @@ impl Reply {
     }
 }
 
-/// A response of that status.
+/// Creates a response with this status.
 pub(crate) fn status(status: StatusCode, body: Body) -> Response {
     let mut response = Response::new(body);
     *response.status_mut() = status;

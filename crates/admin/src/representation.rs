@@ -1,4 +1,4 @@
-//! Keycloak's representations, member by member in its order.
+//! Builds Keycloak's representations, with fields in Keycloak's order.
 
 mod client;
 mod realm;
@@ -18,19 +18,19 @@ use serde_json::{Map, Value};
 /// A JSON object under construction.
 pub(crate) type Members = Map<String, Value>;
 
-/// Adds a member, unless there is nothing to say.
+/// Adds a field if it has a value.
 pub(crate) fn put_some(members: &mut Members, name: &str, value: Option<impl Into<Value>>) {
     if let Some(value) = value {
         members.insert(name.to_owned(), value.into());
     }
 }
 
-/// Adds a member.
+/// Adds a field.
 pub(crate) fn put(members: &mut Members, name: &str, value: impl Into<Value>) {
     members.insert(name.to_owned(), value.into());
 }
 
-/// A model entity as the JSON that it serialises to; ours have no way to fail.
+/// Serializes a model entity to a JSON object. This cannot fail for the model's types.
 pub(crate) fn plain(entity: &impl serde::Serialize) -> Members {
     match serde_json::to_value(entity) {
         Ok(Value::Object(members)) => members,

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, organizations, reply::Reply, representation};
 
-/// Who holds the roles.
+/// The user or group that roles are mapped to.
 enum Holder {
     User(UserId),
     Group(GroupId),
@@ -23,7 +23,7 @@ impl Holder {
     }
 }
 
-/// A holder with the roles that he was given, and all that follow.
+/// A holder with its direct and effective roles.
 struct Held {
     holder: Holder,
     given: Vec<RoleId>,
@@ -51,7 +51,7 @@ async fn held(cx: &Context) -> Result<Held, Error> {
     Ok(Held { holder: Holder::Group(group.id.clone()), given: group.roles.clone(), effective })
 }
 
-/// The container of a row: the realm, or the client that its path names.
+/// Returns the route's role container: the client in the path, or `None` for the realm.
 async fn container(cx: &Context) -> Result<Option<ClientUuid>, Error> {
     if !cx.parameters.contains_key("client-id") {
         return Ok(None);
@@ -64,7 +64,7 @@ fn in_container<'a>(cx: &'a Context, ids: &'a [RoleId], container: Option<&Clien
     found.filter(|role| role.client.as_ref() == container).collect()
 }
 
-/// `GET …/role-mappings`: what was given, by container.
+/// `GET …/role-mappings`: the direct roles, by container.
 pub(crate) async fn all(cx: Context) -> Result<Reply, Error> {
     let held = held(&cx).await?;
     by_container(&cx, &held.given).await
@@ -97,7 +97,7 @@ pub(crate) async fn given(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(representation::roles(&cx.realm, roles, true)))
 }
 
-/// What could be given: roles of the container that are not, and do not follow from what is.
+/// Lists the container's roles that are not mapped directly and that the caller may grant.
 pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
     let (held, container) = (held(&cx).await?, container(&cx).await?);
     let free = cx.realm.roles.of(container.as_ref()).filter(|role| !held.given.contains(&role.id));
@@ -117,7 +117,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     give(&cx, RoleList { holder: held.holder.list(), client: container.as_ref() }).await
 }
 
-/// Without a body everything of the container is taken away.
+/// Removes the listed roles, or all of the container's roles if there is no body.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let (held, container) = (held(&cx).await?, container(&cx).await?);
     take(&cx, RoleList { holder: held.holder.list(), client: container.as_ref() }).await
@@ -158,7 +158,7 @@ fn refused(error: CoreError) -> Error {
     }
 }
 
-/// Both containers have the same operations; the path says which one is meant.
+/// Realm and client roles share their handlers; the path selects the container.
 pub(crate) use self::{
     add as add_client, add as add_realm, available as client_available, available as realm_available,
     composite as client_composite, composite as realm_composite, given as client, given as realm,

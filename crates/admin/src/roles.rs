@@ -15,7 +15,7 @@ use crate::{
     users,
 };
 
-/// The container of a row: the realm, or the client that its path names.
+/// Returns the route's role container: the client in the path, or `None` for the realm.
 async fn container(cx: &Context) -> Result<Option<ClientUuid>, Error> {
     if !cx.parameters.contains_key("client-uuid") {
         return Ok(None);
@@ -23,7 +23,8 @@ async fn container(cx: &Context) -> Result<Option<ClientUuid>, Error> {
     Ok(Some(cx.client().await?.client.id.clone()))
 }
 
-/// The role of a path: by name in its container, or by id, for which the container's right is asked here.
+/// Returns the role in the path, by name within its container or by id. A lookup by id checks the container's
+/// permission here.
 pub(crate) async fn found(cx: &Context, write: bool) -> Result<Role, Error> {
     if cx.parameters.contains_key("role-id") {
         let role = cx.realm.roles.find(&RoleId::from(cx.parameter("role-id")));
@@ -57,7 +58,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     };
     let mut roles: Vec<&Role> = cx.realm.roles.of(container.as_ref()).filter(fits).collect();
     roles.sort_by(|a, b| a.name.cmp(&b.name));
-    // Without a search Keycloak looks at `max` only where `first` stands beside it.
+    // Without a search, Keycloak applies `max` only if `first` is present too.
     let is_part = search.is_some() || ["first", "max"].iter().all(|name| cx.query.filled(name).is_some());
     let roles = if is_part { page.of(roles) } else { roles };
     let brief = cx.query.flag("briefRepresentation").unwrap_or(true);
@@ -109,7 +110,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `GET roles/{role-name}/users`: who was given the role directly.
+/// `GET roles/{role-name}/users`: users who have the role directly.
 pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
     let role = found(&cx, false).await?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
@@ -117,7 +118,7 @@ pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
     users::listed(&cx, &holders, true).await
 }
 
-/// `GET roles/{role-name}/groups`: groups that were given the role directly.
+/// `GET roles/{role-name}/groups`: groups that have the role directly.
 pub(crate) async fn groups(cx: Context) -> Result<Reply, Error> {
     let role = found(&cx, false).await?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;

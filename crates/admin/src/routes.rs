@@ -1,8 +1,8 @@
-//! The one table of the admin API: method, path, who may, and what answers.
+//! The route table of the admin API: method, path, required permission and handler.
 //!
-//! Every operation that Keycloak has stands in it; those that are not built answer 501. A path is matched as
-//! its segments were sent, each decoded on its own, so that a role may be called `a b/c`. Where no row fits,
-//! the answer is Keycloak's: 405 if the resource has no operation of that method at all, 404 otherwise.
+//! It lists every Keycloak operation; unimplemented ones return 501. Path segments are decoded separately, so a role
+//! may be called `a b/c`. If no route matches, the response is Keycloak's: 405 if the resource has no operation with
+//! that method at all, 404 otherwise.
 
 mod authentication;
 mod authorization;
@@ -23,7 +23,7 @@ use keyraft_core::actor::Permission;
 
 use crate::{context::Context, error::Error, reply::Reply};
 
-/// What answers an operation.
+/// The handler of an operation.
 pub(crate) type Operation = fn(Context) -> Pin<Box<dyn Future<Output = Result<Reply, Error>> + Send>>;
 
 /// One row of the table.
@@ -32,32 +32,32 @@ pub(crate) struct Route {
     pub(crate) method: &'static str,
     /// The path; `~` stands for `/admin/realms/{realm}`, `{name*}` for one or more segments.
     pub(crate) path: &'static str,
-    /// What the caller must have.
+    /// The permission that the caller must have.
     pub(crate) permission: Permission,
-    /// What answers; `None`: not built.
+    /// The handler; `None` if the operation is not implemented.
     pub(crate) operation: Option<Operation>,
-    /// The module of what answers.
+    /// The handler's module.
     module: &'static str,
 }
 
 impl Route {
-    /// Whether it is there: what is not answers 501, always.
+    /// Whether the operation is implemented. Others always return 501.
     pub(crate) fn is_built(&self) -> bool {
         self.operation.is_some() && self.module != "unbuilt" && !REFUSING.contains(&self.path)
     }
 
-    /// Whether the original does not have it yet either: it answers 405, always.
+    /// Whether Keycloak does not have the operation yet either, so that it always returns 405.
     pub(crate) fn is_of_later(&self) -> bool {
         self.module == "later"
     }
 
-    /// The path, `~` spelled out.
+    /// Returns the path with `~` expanded.
     pub(crate) fn full_path(&self) -> String {
         self.path.replacen('~', "/admin/realms/{realm}", 1)
     }
 }
 
-/// What is wrong with a request these say as the original does; what is right they answer with 501.
+/// Paths that reject invalid requests as Keycloak does and return 501 for valid ones.
 const REFUSING: [&str; 3] =
     ["~/testLDAPConnection", "~/user-storage/{id}/sync", "~/user-storage/{parentId}/mappers/{id}/sync"];
 
@@ -77,20 +77,20 @@ macro_rules! routes {
 }
 use routes;
 
-/// Values of the variables in a path, by name.
+/// The values of the path parameters, by name.
 pub(crate) type Parameters = HashMap<&'static str, String>;
 
-/// Where a request leads.
+/// The result of routing a request.
 pub(crate) enum Match {
-    /// To a row of the table.
+    /// A route matches.
     Row(&'static Route, Parameters),
-    /// To a resource that has no such operation, though it has others of that method.
+    /// The resource has operations with this method, but not this one.
     NotFound,
-    /// To a resource without any operation of that method.
+    /// The resource has no operation with this method.
     WrongMethod,
 }
 
-/// All rows.
+/// Returns all routes.
 pub(crate) fn all() -> impl Iterator<Item = &'static Route> {
     [
         realms::ROUTES,
@@ -109,7 +109,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Route> {
     .flatten()
 }
 
-/// Paths at which Keycloak hands a request on to another class: which methods exist is decided per class.
+/// The paths at which Keycloak delegates to another resource class. The class determines which methods exist.
 const CLASSES: [&str; 29] = [
     "/admin",
     "/admin/realms",
@@ -142,7 +142,7 @@ const CLASSES: [&str; 29] = [
     "~/users/{}/role-mappings",
 ];
 
-/// Writes whose answers say `Cache-Control: no-cache`, as reads do.
+/// The writes whose responses have `Cache-Control: no-cache`, as reads do.
 const UNCACHED: [(&str, &str); 44] = [
     ("DELETE", "~/client-scopes/{client-scope-id}"),
     ("DELETE", "~/client-scopes/{client-scope-id}/protocol-mappers/models/{id}"),
@@ -190,7 +190,7 @@ const UNCACHED: [(&str, &str); 44] = [
     ("DELETE", "~/clients/{client-uuid}/roles/{role-name}"),
 ];
 
-/// Reads whose answers do not.
+/// The reads whose responses lack `Cache-Control: no-cache`.
 const CACHED: [&str; 19] = [
     "~/clients-initial-access",
     "~/organizations/{org-id}/invitations",
@@ -213,11 +213,11 @@ const CACHED: [&str; 19] = [
     "~/users/profile/metadata",
 ];
 
-/// Where every answer says it but those to changes of a required action itself.
+/// The prefix below which all writes respond with `no-cache`, except those to a required action itself.
 const AUTHENTICATION: &str = "~/authentication/";
 const REQUIRED_ACTION: &str = "~/authentication/required-actions/{alias}";
 
-/// Whether the answers of a row say `Cache-Control: no-cache`.
+/// Whether a route's responses have `Cache-Control: no-cache`.
 pub(crate) fn says_no_cache(route: &Route) -> bool {
     match route.method {
         "GET" => !CACHED.contains(&route.path),
@@ -252,7 +252,7 @@ static TABLE: LazyLock<Vec<Row>> = LazyLock::new(|| {
     rows
 });
 
-/// The segments of a row's path, `~` spelled out.
+/// Splits a route's path into segments, with `~` expanded.
 fn split(path: &'static str) -> Vec<&'static str> {
     let (start, rest) = match path.strip_prefix('~') {
         Some(rest) => (vec!["admin", "realms", "{realm}"], rest),
@@ -261,7 +261,7 @@ fn split(path: &'static str) -> Vec<&'static str> {
     start.into_iter().chain(rest.split('/').filter(|segment| !segment.is_empty())).collect()
 }
 
-/// Which of [`CLASSES`] answers at a path.
+/// Returns the index of the entry of [`CLASSES`] that handles a path.
 fn class<S: AsRef<str>>(segments: &[S]) -> usize {
     let begins = |class: &'static str| {
         let class = split(class);
@@ -272,7 +272,7 @@ fn class<S: AsRef<str>>(segments: &[S]) -> usize {
     fitting.max_by_key(|(_, class)| split(class).len()).map_or(0, |(index, _)| index)
 }
 
-/// The values of a row's variables, if the row is at that path.
+/// Returns the path parameters if the route matches the path.
 fn parameters(row: &[&'static str], path: &[String]) -> Option<Parameters> {
     let mut values = Parameters::new();
     for (index, segment) in row.iter().enumerate() {
@@ -291,9 +291,9 @@ fn parameters(row: &[&'static str], path: &[String]) -> Option<Parameters> {
     (row.len() == path.len()).then_some(values)
 }
 
-/// Finds where a request leads. `client-templates` is the old name of `client-scopes`.
+/// Finds the route for a request. `client-templates` is the old name of `client-scopes`.
 ///
-/// `HEAD` is `GET` whose body the server leaves away (RFC 9110 section 9.3.2).
+/// `HEAD` is routed as `GET`, and the server omits the body (RFC 9110 section 9.3.2).
 pub(crate) fn find(method: &str, path: &[String]) -> Match {
     let method = if method == "HEAD" { "GET" } else { method };
     let renamed: Vec<String>;

@@ -1,4 +1,4 @@
-//! Which client scopes a client has, and which the realm gives to new ones.
+//! The default and optional client scopes of a client, and the realm's defaults for new clients.
 
 use keyraft_core::client_scopes::ScopeList;
 use keyraft_model::ScopeId;
@@ -41,7 +41,7 @@ async fn add_to_client(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `DELETE clients/{id}/default-client-scopes/{scope}`: off either list, as in Keycloak.
+/// `DELETE clients/{id}/default-client-scopes/{scope}`: removes the scope from either list, as in Keycloak.
 pub(crate) async fn remove_client_default(cx: Context) -> Result<Reply, Error> {
     remove_from_client(cx, ScopeList::Default).await
 }

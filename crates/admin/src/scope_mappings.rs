@@ -11,7 +11,7 @@ use crate::{
     role_mappings::{by_container, give, take},
 };
 
-/// What the mappings belong to.
+/// The client or client scope that the mappings belong to.
 enum Owner {
     Client(ClientUuid),
     Scope(ScopeId),
@@ -34,7 +34,7 @@ struct Mapped {
 }
 
 impl Mapped {
-    /// Whether the mappings are those of this very client.
+    /// Whether the mappings belong to this client.
     fn is_of(&self, container: Option<&ClientUuid>) -> bool {
         matches!(&self.owner, Owner::Client(client) if Some(client) == container)
     }
@@ -78,7 +78,7 @@ pub(crate) async fn given(cx: Context) -> Result<Reply, Error> {
 
 pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
     let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
-    // A client's tokens carry its own roles, whatever is mapped.
+    // A client's tokens always carry its own roles, regardless of mappings.
     let free = cx.realm.roles.of(container.as_ref()).filter(|_| !mapped.is_of(container.as_ref()));
     let free =
         free.filter(|role| !mapped.roles.contains(&role.id) && cx.actor.may_grant(&cx.realm, &role.id));
@@ -91,7 +91,7 @@ pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
     let roles: Vec<&Role> = if mapped.full || mapped.is_of(container.as_ref()) {
         cx.realm.roles.of(container.as_ref()).collect()
     } else {
-        // A client's own roles bring along what they include.
+        // A client's own roles contribute their composites.
         let own = match &mapped.owner {
             Owner::Client(client) => Some(cx.realm.roles.of(Some(client))),
             Owner::Scope(_) => None,
@@ -112,7 +112,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     take(&cx, RoleList { holder: mapped.owner.list(), client: container.as_ref() }).await
 }
 
-/// Both containers have the same operations; the path says which one is meant.
+/// Realm and client roles share their handlers; the path selects the container.
 pub(crate) use self::{
     add as add_client, add as add_realm, available as client_available, available as realm_available,
     composite as client_composite, composite as realm_composite, given as client, given as realm,

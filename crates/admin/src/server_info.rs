@@ -1,4 +1,4 @@
-//! `GET /admin/serverinfo`: what tools ask a server about itself before they talk to it.
+//! `GET /admin/serverinfo`: the server's version and capabilities, which tools query before use.
 
 mod features;
 mod providers;
@@ -10,10 +10,10 @@ use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, installation, reply::Reply};
 
-/// The release of Keycloak whose API this one is.
+/// The Keycloak release whose API is implemented.
 const SPEAKS: &str = "26.7.3";
 
-/// `GET /admin/serverinfo`: for whoever has authority anywhere; facts of the system for those who manage.
+/// `GET /admin/serverinfo`: for any administrator. System information requires permission to manage the realm.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let (is_admin, manages) = reach(&cx).await?;
     if !is_admin {
@@ -57,7 +57,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(shown.into()))
 }
 
-/// Whether the caller is an administrator of anything, and whether he manages his realm.
+/// Returns whether the caller administers any realm, and whether they manage their own.
 async fn reach(cx: &Context) -> Result<(bool, bool), Error> {
     let manages = cx.actor.has(Permission::ManageRealm);
     if cx.actor.has(Permission::AnyAdmin) || cx.actor.may_create_realms() {
@@ -82,8 +82,8 @@ fn processors() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
 }
 
-/// Keycloak's names beside the only one there is: tools look for the theme that a realm's settings name before they send
-/// them.
+/// Lists the only theme along with Keycloak's theme names, because tools look up a realm's themes before they send its
+/// settings.
 fn themes() -> Value {
     let themes: [(&str, &[&str]); 6] = [
         ("common", &["keycloak"]),
@@ -118,7 +118,7 @@ fn installations() -> Value {
     json!({"openid-connect": formats.collect::<Value>()})
 }
 
-/// Kinds of protocol mappers, by name.
+/// Returns the ids of the protocol mapper types.
 pub(crate) fn mapper_kinds() -> Value {
     json!(TYPES)
 }

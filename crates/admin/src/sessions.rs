@@ -1,4 +1,4 @@
-//! Ending sessions, and what went with it in clients of old.
+//! Ends sessions and pushes revocations to legacy client adapters.
 
 use keyraft_cluster::session::Kind;
 use keyraft_core::Error as CoreError;
@@ -22,22 +22,21 @@ pub(crate) async fn end(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `POST logout-all`: every session of the realm, offline ones too, as in Keycloak; tokens that are out count for
-/// nothing from now on.
+/// `POST logout-all`: ends all sessions of the realm, including offline ones as in Keycloak, and revokes issued tokens.
 pub(crate) async fn logout_all(cx: Context) -> Result<Reply, Error> {
     let cx = &cx;
     let push = |clients: Vec<Client>, at| async move { tell(cx, &clients, |_| Word::Logout(at)).await };
     Ok(Reply::Json(cx.core.log_out_realm(&cx.actor, &cx.realm, push).await?))
 }
 
-/// `POST push-revocation`: clients are told from when on tokens of the realm count.
+/// `POST push-revocation`: sends the realm's not-before time to its clients.
 pub(crate) async fn push_revocation(cx: Context) -> Result<Reply, Error> {
     let (cx, word) = (&cx, Word::NotBefore(cx.realm.realm.not_before));
     let push = |clients: Vec<Client>| async move { tell(cx, &clients, |_| word).await };
     Ok(Reply::Json(cx.core.push_realm_revocation(&cx.actor, &cx.realm, push).await?))
 }
 
-/// `POST clients/{id}/push-revocation`: one is told from when on its own tokens count.
+/// `POST clients/{id}/push-revocation`: sends a client its own not-before time.
 pub(crate) async fn push_client_revocation(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let push = tell(&cx, [&view.client], |client| Word::NotBefore(client.not_before));

@@ -1,4 +1,4 @@
-//! `ui-ext`: lists that the original's console asks for, and tools that learned it from there.
+//! `ui-ext`: lists used by Keycloak's admin console and by tools that imitate it.
 
 mod roles;
 mod sessions;
@@ -14,7 +14,7 @@ use crate::{
     reply::Reply, users,
 };
 
-/// `GET info`: no directory brings a user profile of its own.
+/// `GET info`: no user storage provider supplies its own user profile.
 pub(crate) async fn info(_: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(json!({"userProfileProvidersEnabled": false})))
 }
@@ -24,7 +24,7 @@ pub(crate) async fn listeners(_: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(LISTENERS.iter().map(|name| json!({"id": name})).collect()))
 }
 
-/// `GET realms/names`: those that the caller has any authority over.
+/// `GET realms/names`: the realms in which the caller has any permission.
 pub(crate) async fn realm_names(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let search = cx.query.filled("search").map(str::to_lowercase);
@@ -42,7 +42,7 @@ pub(crate) async fn realm_names(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(page.of(shown).into()))
 }
 
-/// `GET authentication-management/flows`: those that can be bound, and what they are bound to.
+/// `GET authentication-management/flows`: the top-level flows and their bindings.
 pub(crate) async fn flows(cx: Context) -> Result<Reply, Error> {
     let clients = cx.core.list_clients(&cx.realm, None, 0, None).await?;
     let flows = cx.realm.flows.iter().filter(|flow| flow.top_level && flow.alias != "saml ecp");
@@ -57,7 +57,7 @@ pub(crate) async fn flows(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(shown.collect()))
 }
 
-/// What leads to a flow: a door of the realm, else identity providers, else clients.
+/// Returns the users of a flow: a realm binding, or else identity providers, or else clients.
 fn used_by(cx: &Context, flow: &Flow, clients: &[Client]) -> Option<Value> {
     if cx.realm.realm.bound_flows().contains(&flow.alias.as_str()) {
         return Some(json!({"type": "DEFAULT", "values": [flow.alias]}));
@@ -98,7 +98,7 @@ pub(crate) async fn used(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(json!(page.of(fitting))))
 }
 
-/// `GET authentication-management/required-actions`: with whether each can be configured.
+/// `GET authentication-management/required-actions`: includes whether each is configurable.
 pub(crate) async fn required_actions(cx: Context) -> Result<Reply, Error> {
     let shown = cx.realm.required_actions.iter().map(|action| {
         let mut shown = json!(action);
@@ -108,7 +108,7 @@ pub(crate) async fn required_actions(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(shown.collect()))
 }
 
-/// `GET brute-force-user`: users with how often they failed to sign in.
+/// `GET brute-force-user`: users with their login failures.
 pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
     let found = users::found(&cx, cx.query.page(Some(DEFAULT_MAX))?).await?;
     let ids: Vec<_> = found.iter().map(|user| user.id.clone()).collect();

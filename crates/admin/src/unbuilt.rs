@@ -1,16 +1,17 @@
-//! Operations that Keycloak has and this release does not: 501 with a sentence, never an empty list.
+//! Keycloak operations that this release lacks. They return 501 with a message, never an empty list.
 
 use http::StatusCode;
 
 use crate::{context::Context, error::Error, reply::Reply, routes::Route};
 
-/// The answer of a row without an operation.
+/// Returns the error for a route without a handler.
 pub(crate) fn sentence(route: &Route) -> Error {
     let what = format!("{} {} is not part of this release", route.method, route.path);
     Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what)
 }
 
-/// A feature that Keycloak has switched off by default answers so there as well, once the client or group of the path is there.
+/// Responds as Keycloak does for a feature that is disabled by default, after checking that the client or group in the
+/// path exists.
 pub(crate) async fn feature_off(cx: Context) -> Result<Reply, Error> {
     if !cx.parameter("client-uuid").is_empty() {
         cx.client().await?;
@@ -22,7 +23,7 @@ pub(crate) async fn feature_off(cx: Context) -> Result<Reply, Error> {
     Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Feature not enabled", log))
 }
 
-/// Authorization settings of a client: 404 where it has none, 501 where it would have some.
+/// Handles a client's authorization settings: 404 if they are disabled, 501 if they are enabled.
 pub(crate) async fn authorization(context: Context) -> Result<Reply, Error> {
     let right = keyraft_core::actor::Permission::ViewAuthorization;
     let client = context.client().await?;

@@ -36,7 +36,7 @@ fn is_searched(cx: &Context, group: &Group) -> bool {
     search.is_none_or(|text| group.name.to_lowercase().contains(&text))
 }
 
-/// The groups of a user that the query's `search` finds, by name.
+/// Returns the user's groups that match `search`, sorted by name.
 fn groups<'a>(cx: &'a Context, ids: &[GroupId]) -> Vec<&'a Group> {
     let found = ids.iter().filter_map(|id| cx.realm.groups.find(id));
     let mut found: Vec<_> = found.filter(|group| is_searched(cx, group)).collect();
@@ -52,7 +52,7 @@ pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `DELETE …/groups/{id}`; leaving a group that he is not in changes nothing.
+/// `DELETE …/groups/{id}`; does nothing if the user is not a member.
 pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let group = cx.group_named("groupId", "Group not found")?;

@@ -55,15 +55,14 @@ pub(crate) async fn with_last_sign_in(cx: &Context, mut shown: Value) -> Result<
     Ok(Reply::Json(shown))
 }
 
-/// `POST …/logout`: every session but offline ones, as in Keycloak; access tokens that are out count for nothing
-/// from now on.
+/// `POST …/logout`: ends all sessions except offline ones, as in Keycloak, and revokes issued access tokens.
 pub(crate) async fn logout(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     cx.core.log_out_user(&cx.actor, &cx.realm, &record.user.id).await?;
     Ok(Reply::Nothing)
 }
 
-/// `GET …/consents`: what he allowed, and clients that hold offline tokens of his.
+/// `GET …/consents`: the user's consents, and the clients that hold offline tokens for the user.
 pub(crate) async fn consents(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let given = cx.core.list_consents(&cx.actor, &cx.realm, &record.user.id).await?;
@@ -109,7 +108,7 @@ fn additional(client: &ClientView, holds_token: bool) -> Value {
     }
 }
 
-/// `DELETE …/consents/{client}`: takes the consent back, and with it the client's tokens.
+/// `DELETE …/consents/{client}`: revokes the consent and the client's tokens.
 pub(crate) async fn revoke_consent(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let client = cx.core.client(&cx.realm, cx.parameter("client")).await?;

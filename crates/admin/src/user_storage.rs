@@ -1,5 +1,5 @@
-//! `user-storage`, and what is asked of directories: there are none in this release, so each is told so as Keycloak does
-//! where a directory is not there or does not answer.
+//! `user-storage` and LDAP operations. This release has no user federation, so they respond as Keycloak does for a
+//! missing or unreachable directory.
 
 use keyraft_core::federation::USER_STORAGE;
 use keyraft_model::Component;
@@ -59,7 +59,7 @@ pub(crate) async fn sync_mapper(cx: Context) -> Result<Reply, Error> {
     Err(unbuilt())
 }
 
-/// `POST testLDAPConnection`: what is wrong before a connection is made is said; none is made.
+/// `POST testLDAPConnection`: validates the request but never connects.
 pub(crate) async fn test(cx: Context) -> Result<Reply, Error> {
     let given = cx.object("TestLdapConnectionRepresentation")?;
     let text = |name: &str| body::text(&given, name).filter(|text| !text.is_empty());

@@ -23,7 +23,7 @@ use crate::{
     representation,
 };
 
-/// `GET users`. Who may only query gets an empty list.
+/// `GET users`. A caller who may only query gets an empty list.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let query = query(&cx.query)?;
@@ -34,7 +34,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     listed(&cx, &users, true).await
 }
 
-/// The users that a request's query means.
+/// Returns the users that match the request's query.
 pub(crate) async fn found(cx: &Context, page: Page) -> Result<Vec<User>, Error> {
     match query(&cx.query)? {
         Some(query) => matching(cx, &query, page).await,
@@ -62,7 +62,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(json!(count)))
 }
 
-/// A list of users; brief where the query asks for it, with `access` where Keycloak has it.
+/// Represents a list of users, brief if the query requests it, and with `access` where Keycloak has it.
 pub(crate) async fn listed(cx: &Context, users: &[User], access: bool) -> Result<Reply, Error> {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
     let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.actor, &cx.realm, users).await?) };
@@ -156,7 +156,7 @@ fn with_q(mut wanted: UserQuery, query: &Query) -> Option<UserQuery> {
     Some(wanted)
 }
 
-/// The pairs of `q`: `key:value key2:"value two"`. What is no pair is passed over; a key may be empty.
+/// Parses the pairs of `q`: `key:value key2:"value two"`. Other text is ignored; a key may be empty.
 pub(crate) fn attributes(text: &str) -> Vec<(String, String)> {
     let mut pairs: Vec<(String, String)> = Vec::new();
     let mut rest = text.trim_start();
@@ -167,7 +167,7 @@ pub(crate) fn attributes(text: &str) -> Vec<(String, String)> {
             continue;
         };
         let (value, after) = token(value, &[' ']);
-        // Of a key that comes twice the last value counts.
+        // For a repeated key, the last value wins.
         pairs.retain(|(known, _)| *known != key);
         pairs.push((key, value));
         rest = after.trim_start();
@@ -175,7 +175,7 @@ pub(crate) fn attributes(text: &str) -> Vec<(String, String)> {
     pairs
 }
 
-/// A word up to one of `ends`, or what stands in quotes.
+/// Reads a quoted string, or a word up to one of `ends`.
 fn token<'a>(text: &'a str, ends: &[char]) -> (String, &'a str) {
     if let Some(quoted) = text.strip_prefix('"') {
         let end = quoted.find('"').unwrap_or(quoted.len());

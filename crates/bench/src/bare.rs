@@ -1,4 +1,4 @@
-//! The bare costs of what operations cannot do without, on one core.
+//! Measures the baseline cost of signatures and password hashes on one core.
 
 use std::hint::black_box;
 
@@ -13,17 +13,17 @@ use rustix::time::{ClockId, clock_gettime};
 /// Batches per measurement. The cheapest counts, because other load on the machine only adds to the cost.
 const BATCHES: usize = 9;
 
-/// Processor time in µs of one operation each.
+/// The CPU time of one operation of each kind, in µs.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Bare {
     pub(crate) rs256: f64,
     pub(crate) es256: f64,
     pub(crate) eddsa: f64,
-    /// Argon2id as Keycloak sets it by default: 7 MiB, 5 passes.
+    /// Argon2id with Keycloak's defaults: 7 MiB, 5 passes.
     pub(crate) hash: f64,
 }
 
-/// The work itself, with keys that are made once.
+/// The keys and the hash that the measured operations use, created once.
 pub(crate) struct Work {
     rsa: SigningKey,
     ec: SigningKey,
@@ -33,7 +33,7 @@ pub(crate) struct Work {
 }
 
 impl Work {
-    /// Makes keys and a hash.
+    /// Generates the keys and a hash.
     pub(crate) fn new() -> Result<Self> {
         let password = Secret::new("swordfish");
         let hash = Hash::create(HashParameters::default(), &password, &mut Memory::default())?;
@@ -63,7 +63,7 @@ impl Work {
 }
 
 impl Bare {
-    /// Each as cheap as in either.
+    /// Returns the lower cost of each operation.
     fn or_cheaper(self, other: Self) -> Self {
         Self {
             rs256: self.rs256.min(other.rs256),
@@ -73,7 +73,7 @@ impl Bare {
         }
     }
 
-    /// Names and costs, for tables.
+    /// Returns names and costs as table rows.
     pub(crate) fn rows(&self) -> [(&'static str, f64); 4] {
         [
             ("RS256 signature, 2048 bits", self.rs256),
@@ -85,7 +85,7 @@ impl Bare {
 }
 
 fn signature(key: &SigningKey, times: u32) -> f64 {
-    // About as long as the text of an access token.
+    // About the length of an access token's signing input.
     let message = [b'x'; 900];
     each(times, || key.sign(&message).is_ok())
 }
@@ -98,7 +98,7 @@ fn each(times: u32, mut operation: impl FnMut() -> bool) -> f64 {
     (thread_micros() - began) / f64::from(times)
 }
 
-/// Processor time of this thread: waiting for a core that somebody else uses does not count.
+/// Returns this thread's CPU time, which excludes time spent waiting for a core.
 fn thread_micros() -> f64 {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     time.tv_sec as f64 * 1e6 + time.tv_nsec as f64 / 1e3

@@ -1,4 +1,4 @@
-//! A browser and the application that sent it: authorization request, login page, password, code, tokens.
+//! Simulates a browser and its application: authorization request, login page, password, code and tokens.
 
 use anyhow::{Context as _, Result, ensure};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -12,25 +12,25 @@ use crate::{
     setup::{CALLBACK, Client, PERSON, Target},
 };
 
-/// The application's secret of one authorization request (RFC 7636); long enough, and the same each time.
+/// The PKCE code verifier (RFC 7636), the same for every request.
 const VERIFIER: &str = "a-code-verifier-of-at-least-43-characters-0123456789";
-/// A browser that is sent on more often than this goes in circles.
+/// More redirects than this count as a redirect loop.
 const MAX_REDIRECTS: usize = 6;
 
-/// A browser with its cookies, fresh.
+/// A browser with its own cookie jar, initially empty.
 #[derive(Debug, Default)]
 pub(crate) struct Browser {
     cookies: Vec<String>,
 }
 
-/// Where a browser ended up.
+/// The end of a chain of redirects.
 enum Arrival {
     Page(Url, Answer),
     Code(String),
 }
 
 impl Browser {
-    /// Opens the login page and gives back its address and text.
+    /// Opens the login page and returns its URL and HTML.
     pub(crate) async fn open_page(
         &mut self,
         http: &mut Http,
@@ -40,11 +40,11 @@ impl Browser {
         let answer = http.get(&request(target, client), Ask::plain()).await?;
         match self.follow(http, request(target, client), answer).await? {
             Arrival::Page(url, answer) => Ok((url, answer.ok()?.text()?.to_owned())),
-            Arrival::Code(_) => anyhow::bail!("a fresh browser got a code"),
+            Arrival::Code(_) => anyhow::bail!("a browser without a session received a code"),
         }
     }
 
-    /// Signs a person in at the login page and redeems the code.
+    /// Signs a user in at the login page and redeems the code.
     pub(crate) async fn sign_in(
         &mut self,
         http: &mut Http,
@@ -54,16 +54,16 @@ impl Browser {
     ) -> Result<Value> {
         let (url, page) = self.open_page(http, target, client).await?;
         let url = url.join(&form_action(&page).context("no form")?)?;
-        // Providers name the field of the user name differently, and leave alone what they do not know.
+        // Providers use different names for the username field, and ignore unknown fields.
         let form = [("username", name), ("login", name), ("password", PERSON.1), ("credentialId", "")];
         let answer = http.post(&url, Ask::form(&form).with_cookies(&self.cookies)).await?;
         match self.follow(http, url, answer).await? {
             Arrival::Code(code) => redeem(http, target, client, &code).await,
-            Arrival::Page(_, answer) => anyhow::bail!("signing in answered {}", answer.status),
+            Arrival::Page(_, answer) => anyhow::bail!("login failed with status {}", answer.status),
         }
     }
 
-    /// Goes to another application; who is signed in already gets a code without being asked.
+    /// Opens another application; a signed-in user gets a code without a prompt.
     pub(crate) async fn visit(&mut self, http: &mut Http, target: &Target, client: Client) -> Result<Value> {
         let url = request(target, client);
         let answer = http.get(&url, Ask::plain().with_cookies(&self.cookies)).await?;
@@ -82,12 +82,12 @@ impl Browser {
             url = url.join(answer.headers.get(header::LOCATION).context("no location")?.to_str()?)?;
             if url.as_str().starts_with(CALLBACK) {
                 let code = url.query_pairs().find(|(name, _)| name == "code");
-                let code = code.with_context(|| format!("the application got {url}"))?;
+                let code = code.with_context(|| format!("the redirect to {url} has no code"))?;
                 return Ok(Arrival::Code(code.1.into_owned()));
             }
             answer = http.get(&url, Ask::plain().with_cookies(&self.cookies)).await?;
         }
-        anyhow::bail!("redirected for ever")
+        anyhow::bail!("too many redirects")
     }
 
     fn take_cookies(&mut self, answer: &Answer) {
@@ -103,7 +103,7 @@ impl Browser {
     }
 }
 
-/// The authorization request of a client (RFC 6749 section 4.1.1, RFC 7636 section 4.3).
+/// Builds a client's authorization request (RFC 6749 section 4.1.1, RFC 7636 section 4.3).
 fn request(target: &Target, client: Client) -> Url {
     let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(VERIFIER));
     let mut url = target.authorization.clone();
@@ -132,7 +132,7 @@ async fn redeem(http: &mut Http, target: &Target, client: Client, code: &str) ->
     Ok(tokens)
 }
 
-/// The address of the first form of a page.
+/// Returns the action URL of a page's first form.
 fn form_action(page: &str) -> Option<String> {
     let form = &page[page.find("<form")?..];
     let start = form.find("action=\"")? + "action=\"".len();

@@ -1,4 +1,4 @@
-//! Sessions by the ten thousand, and what they cost in resident memory.
+//! Measures the resident memory of tens of thousands of sessions.
 
 use std::{
     sync::{
@@ -19,26 +19,26 @@ use crate::{
     setup::{self, EDDSA, ES256, Target},
 };
 
-/// How many people share the sessions.
+/// The number of users that share the sessions.
 const PEOPLE: u64 = 200;
-/// Sessions before anything counts: they fill caches and buffers that every later one finds full.
+/// Sessions created before measuring, to fill caches and buffers.
 const BEFORE: u64 = 2_000;
-/// Time for what a session leaves for a while: its codes stay for a minute as markers, and buffers are on their way to
-/// disk. Of a login half an hour is remembered that it was used; that counts.
+/// The time for transient state to clear: redeemed codes stay as markers for a minute, and buffers are flushed to disk.
+/// A login's single-use marker lasts half an hour and is counted.
 const SETTLE: Duration = Duration::from_secs(75);
 
-/// What sessions cost in resident memory.
+/// The growth of resident memory with the number of sessions.
 #[derive(Clone, Debug)]
 pub(crate) struct Growth {
-    /// Resident bytes before the first of them.
+    /// Resident bytes before the first measured session.
     pub(crate) before: f64,
-    /// Sessions and resident bytes, in the order of the former.
+    /// Pairs of session count and resident bytes, ordered by count.
     pub(crate) points: Vec<(f64, f64)>,
 }
 
 impl Growth {
-    /// Bytes for each session more: the slope of the line that lies closest to the points. What is there once, a cache
-    /// that fills up, the codes of the last minute, the end of the log, is no part of it.
+    /// Returns the bytes per additional session, as the slope of a least-squares fit. This excludes fixed costs:
+    /// caches, the codes of the last minute and the tail of the log.
     pub(crate) fn slope(&self) -> f64 {
         let count = self.points.len() as f64;
         let mean = |of: fn(&(f64, f64)) -> f64| self.points.iter().map(of).sum::<f64>() / count;
@@ -47,15 +47,16 @@ impl Growth {
         over / self.points.iter().map(|(at, _)| (at - sessions).powi(2)).sum::<f64>()
     }
 
-    /// The least and the highest number of sessions that the line is drawn through.
+    /// Returns the lowest and highest session count of the fit.
     pub(crate) fn range(&self) -> (f64, f64) {
         let at = |point: Option<&(f64, f64)>| point.map_or(0.0, |point| point.0);
         (at(self.points.first()), at(self.points.last()))
     }
 }
 
-/// Starts twice `count` sessions, each by a browser that signs in for one client and then visits another, and reads
-/// resident memory before the first, after a half of `count`, all of it, and twice as many.
+/// Creates `2 * count` sessions, each by a browser that signs in to one client and then visits another.
+///
+/// Reads resident memory at the start and after `count / 2`, `count` and `2 * count` sessions.
 pub(crate) async fn growth(
     peer: &Peer,
     admin: (&str, &str),

@@ -1,7 +1,7 @@
-//! A thin HTTP client: one connection that is kept open, no redirects followed, no cookies kept by itself.
+//! A minimal HTTP client with one persistent connection. It neither follows redirects nor stores cookies.
 //!
-//! It is thin because it shares the machine with the server: the less it costs, the busier the server, and a
-//! server that often waits for work spends a larger part of its time on falling asleep and waking up.
+//! It is minimal because it shares the machine with the server. The cheaper the client, the busier the server, and a
+//! server that often waits for work spends more of its time going to sleep and waking up.
 
 use anyhow::{Context as _, Result, ensure};
 use http_body_util::{BodyExt as _, Full};
@@ -15,13 +15,13 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use url::Url;
 
-/// A connection to one provider, opened anew when the provider closes it.
+/// A connection to one provider, reopened when the provider closes it.
 #[derive(Debug, Default)]
 pub(crate) struct Http {
     open: Option<(String, SendRequest<Full<Bytes>>)>,
 }
 
-/// What is sent.
+/// The headers and body of a request.
 #[derive(Debug, Default)]
 pub(crate) struct Ask<'a> {
     /// `Authorization`.
@@ -32,7 +32,7 @@ pub(crate) struct Ask<'a> {
     pub(crate) body: Option<(&'static str, String)>,
 }
 
-/// What came back.
+/// A response with its complete body.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: StatusCode,
@@ -41,18 +41,18 @@ pub(crate) struct Answer {
 }
 
 impl<'a> Ask<'a> {
-    /// Nothing but an address.
+    /// Creates a request without headers or body.
     pub(crate) fn plain() -> Self {
         Self::default()
     }
 
-    /// A form.
+    /// Creates a request with a form body.
     pub(crate) fn form(fields: &[(&str, &str)]) -> Self {
         let body = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
         Self { body: Some(("application/x-www-form-urlencoded", body)), ..Self::default() }
     }
 
-    /// A JSON document.
+    /// Creates a request with a JSON body.
     pub(crate) fn json(document: &serde_json::Value) -> Self {
         Self { body: Some(("application/json", document.to_string())), ..Self::default() }
     }
@@ -118,13 +118,13 @@ impl Http {
 
 fn authority(url: &Url) -> Result<String> {
     ensure!(url.scheme() == "http", "{url}: providers are measured over plain http, on this machine");
-    let host = url.host_str().with_context(|| format!("{url} names no host"))?;
-    let port = url.port_or_known_default().with_context(|| format!("{url} names no port"))?;
+    let host = url.host_str().with_context(|| format!("{url} has no host"))?;
+    let port = url.port_or_known_default().with_context(|| format!("{url} has no port"))?;
     Ok(format!("{host}:{port}"))
 }
 
 impl Answer {
-    /// Itself, if it is a success.
+    /// Returns the response if its status is a success.
     pub(crate) fn ok(self) -> Result<Self> {
         let told = String::from_utf8_lossy(&self.body[..self.body.len().min(300)]);
         ensure!(self.status.is_success(), "status {}: {told}", self.status);

@@ -1,5 +1,5 @@
-//! How fast a realm's people come in from an export whose passwords are hashed: the whole command, from reading the
-//! file to the report, and what it does when it is killed half-way and begun again. Then a server is started over them.
+//! Measures `keyraft import` of users with hashed passwords, from reading the file to the report, after an earlier
+//! import was killed midway. Then starts a server on the imported data.
 
 #![expect(clippy::disallowed_methods, reason = "the benchmark may wait for files and processes")]
 
@@ -20,10 +20,10 @@ use serde_json::{Value, json};
 
 use crate::{people, process, say, server::Server};
 
-/// Who asks the server.
+/// The admin credentials.
 const ADMIN: (&str, &str) = ("admin", "a long walk for a benchmark");
 
-/// Of so many new users PostgreSQL has vacuumed and analysed the rows within a second.
+/// The number of new users whose rows PostgreSQL vacuums and analyzes per second.
 const USERS_TIDIED: u64 = 8_000;
 
 #[derive(Args, Debug)]
@@ -31,21 +31,21 @@ pub(crate) struct Options {
     /// Keyraft's binary.
     #[arg(long)]
     server: PathBuf,
-    /// People of the realm.
+    /// Number of users in the realm.
     #[arg(long, default_value_t = 100_000)]
     users: usize,
     /// An empty PostgreSQL or CockroachDB database, measured after the embedded one.
     #[arg(long)]
     database: Option<String>,
-    /// Leaves the embedded one out.
+    /// Skip the embedded database.
     #[arg(long, requires = "database")]
     without_embedded: bool,
-    /// Measures the peak memory of import and export instead, with one file and with a folder.
+    /// Measure the peak memory of import and export instead, with one file and with a folder.
     #[arg(long)]
     memory: bool,
 }
 
-/// Measures it.
+/// Runs the benchmark.
 pub(crate) async fn run(options: &Options) -> Result<()> {
     let folder = std::env::temp_dir().join(format!("keyraft-import-{}", std::process::id()));
     std::fs::create_dir_all(&folder)?;
@@ -68,8 +68,8 @@ async fn measure(options: &Options, folder: &Path) -> Result<()> {
             command.envs(database.map(|url| ("KEYRAFT_DB_URL", url)));
             command
         };
-        let import = ["import", "--file", file.to_str().context("a folder without a name")?];
-        ensure!(keyraft(&["db", "migrate"]).status()?.success(), "the schema was not made");
+        let import = ["import", "--file", file.to_str().context("the folder's path is not UTF-8")?];
+        ensure!(keyraft(&["db", "migrate"]).status()?.success(), "failed to create the schema");
 
         if options.memory {
             say(database.map_or("SQLite", |_| "PostgreSQL"));
@@ -77,7 +77,7 @@ async fn measure(options: &Options, folder: &Path) -> Result<()> {
             continue;
         }
 
-        // Killed in the middle, it must leave nothing behind that the next one meets.
+        // An import that is killed midway must leave nothing behind that affects the next one.
         let mut killed = keyraft(&import).spawn()?;
         std::thread::sleep(Duration::from_secs(1 + options.users as u64 / 50_000));
         let was_running = killed.try_wait()?.is_none();
@@ -98,21 +98,21 @@ async fn measure(options: &Options, folder: &Path) -> Result<()> {
             options.users as f64 / took.as_secs_f64(),
             if was_running { ", after one that was killed" } else { "" }
         ));
-        // An import leaves nobody who may ask.
+        // An import creates no admin user.
         let made = ["bootstrap-admin", "user", "--username", ADMIN.0, "--password:env", "BENCH_PASSWORD"];
         let made = keyraft(&made).env("BENCH_PASSWORD", ADMIN.1).status()?;
-        ensure!(made.success(), "no administrator was made");
+        ensure!(made.success(), "failed to create the admin user");
         let url = database.map(|url| ("KEYRAFT_DB_URL", url));
         let variables: Vec<_> = url.into_iter().chain([("KEYRAFT_MASTER_KEY", key.as_str())]).collect();
         let server = Server::over(&options.server, folder.join("data"), &variables, ADMIN).await?;
-        // Databases tidy up behind so many new rows; until then they are asked while they work.
+        // Databases vacuum and analyze after this many new rows; wait, so that queries do not compete with that.
         tokio::time::sleep(Duration::from_secs(options.users as u64 / USERS_TIDIED)).await;
         people::ask(&server.peer(), ADMIN, options.users).await?;
     }
     Ok(())
 }
 
-/// Writes the export: people with a hashed password, a role, a group and an attribute each.
+/// Writes the export file. Each user has a hashed password, a role, a group and an attribute.
 fn write(path: &Path, users: usize) -> Result<()> {
     let mut file = BufWriter::new(File::create(path)?);
     // The users come first, before the group that they name: an import cannot rely on the order of fields.

@@ -1,8 +1,8 @@
-//! Measures Keyraft beside other OpenID providers, in one run on one machine.
+//! Compares Keyraft with other OpenID providers, in one run on one machine.
 //!
-//! What counts is operations per CPU-second of the *server*: wall time on a shared machine is noise, and the
-//! load generator's own work must not count. Beside the rates stand the bare costs of what an operation
-//! cannot do without, a signature or a password hash, measured in the same run.
+//! The metric is operations per CPU-second of the *server*: wall time on a shared machine is noisy, and the load
+//! generator's own work must not count. The same run measures the baseline cost that an operation cannot avoid, such as
+//! a signature or a password hash.
 
 #![expect(clippy::cast_precision_loss, reason = "counts of a few seconds are far below 2^52")]
 
@@ -48,7 +48,7 @@ struct Cli {
     options: Options,
 }
 
-/// What else can be measured.
+/// The other benchmarks.
 #[derive(Debug, Subcommand)]
 enum Verb {
     /// Measure a cluster of three nodes.
@@ -64,54 +64,56 @@ enum Verb {
 
 #[derive(Args, Debug)]
 struct Options {
-    /// Keyraft's binary: it is started, measured first, and stopped.
+    /// Keyraft's binary, which is started, measured first, and stopped.
     #[arg(long)]
     server: Option<PathBuf>,
-    /// `NAME=URL,PID`: a provider that runs already. The URL is an issuer's, who knows the clients `bench`,
-    /// `bench-rs256`, `bench-es256` and `bench-eddsa` with the secret `bench-secret` and the person `bench` with
-    /// `bench-password`; or it is that of a server with Keycloak's admin API, where they are made.
+    /// `NAME=URL,PID`: a provider that is already running.
+    ///
+    /// The URL is either an issuer with the clients `bench`, `bench-rs256`, `bench-es256` and `bench-eddsa` (secret
+    /// `bench-secret`) and the user `bench` (password `bench-password`), or a server with Keycloak's admin API, where
+    /// they are created.
     #[arg(long = "peer")]
     peers: Vec<Peer>,
-    /// Seconds of a round.
+    /// Seconds per round.
     #[arg(long, default_value_t = 2.0)]
     seconds: f64,
-    /// Rounds of each scenario; the best counts.
+    /// Rounds per scenario; the best counts.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// Seconds of each scenario before its first round.
+    /// Seconds of warm-up per scenario.
     #[arg(long, default_value_t = 2.0)]
     warm_up: f64,
-    /// Seconds that nobody asks anything before resident memory is looked at: servers give some of it back.
+    /// Seconds without requests before resident memory is read, so that servers can release memory.
     #[arg(long, default_value_t = 30.0)]
     idle: f64,
     /// Requests in flight.
     #[arg(long, default_value_t = 16)]
     connections: usize,
-    /// Only scenarios whose name contains this.
+    /// Run only scenarios whose name contains this text.
     #[arg(long, default_value = "")]
     only: String,
-    /// Starts twice as many sessions at the first provider and says by how much resident memory grows for each:
-    /// the slope through what it is at half as many, at this many, and at the end.
+    /// Measure resident memory per session at the first provider, as the slope through half, once and twice this many
+    /// sessions.
     #[arg(long, default_value_t = 0)]
     sessions: u64,
-    /// Writes the table to this file as well.
+    /// Also write the table to this file.
     #[arg(long)]
     markdown: Option<PathBuf>,
-    /// Administrator of servers that are set up.
+    /// Admin username for the servers that are set up.
     #[arg(long, default_value = "admin")]
     admin: String,
-    /// The administrator's password.
+    /// Admin password.
     #[arg(long, default_value = "admin")]
     password: String,
 }
 
-// As the server's: what a node of the cluster takes is to be what it takes there.
+// The same allocator as the server's, so that a benchmark node's memory use matches a real node's.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> Result<()> {
     let cli = Cli::parse();
-    // The load generator shares the machine with what it measures; a node is what is measured.
+    // The load generator shares the machine with the server, so it gets one thread. A node is itself being measured.
     let mut runtime = match cli.verb {
         Some(Verb::Node(_)) => tokio::runtime::Builder::new_multi_thread(),
         Some(Verb::Cluster(_) | Verb::Import(_) | Verb::Realms(_)) | None => {
@@ -168,7 +170,7 @@ async fn run(options: Options) -> Result<()> {
     Ok(())
 }
 
-/// Sets all of them up and runs every scenario against them. What one cannot do has no rate.
+/// Sets up every provider and runs every scenario against it. An unsupported scenario has no rate.
 async fn providers(peers: &[Peer], scenarios: &[Scenario], options: &Options) -> Result<Vec<Provider>> {
     tokio::time::sleep(Duration::from_secs_f64(options.idle)).await;
     let idle: Vec<f64> = peers.iter().map(|peer| process::resident_bytes(peer.pid)).collect::<Result<_>>()?;

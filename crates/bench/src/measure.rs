@@ -1,4 +1,4 @@
-//! Runs a scenario and counts the processor time that providers spend on it.
+//! Runs a scenario and measures the CPU time that providers spend on it.
 
 use std::{
     sync::Arc,
@@ -10,39 +10,39 @@ use tokio::{sync::Mutex, task::JoinSet};
 
 use crate::{process, scenario::Scenario, setup::Target, table::count, worker::Worker};
 
-/// How a scenario is run.
+/// The settings for running a scenario.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pace {
     /// Requests in flight.
     pub(crate) connections: usize,
-    /// Time before anything counts.
+    /// The warm-up time before measuring.
     pub(crate) warm_up: Duration,
-    /// Time of a round.
+    /// The duration of a round.
     pub(crate) round: Duration,
-    /// Rounds, of which the best counts: whatever else the machine does only ever adds to the cost.
+    /// The number of rounds. The best counts, because other load on the machine only adds to the cost.
     pub(crate) rounds: usize,
 }
 
-/// Who is asked: at each target in turn. What all the processes spend is counted.
+/// A provider under test. Requests go to its targets in turn, and the CPU time of all its processes is counted.
 #[derive(Clone, Debug)]
 pub(crate) struct Contender {
     pub(crate) targets: Vec<Target>,
     pub(crate) pids: Vec<u32>,
 }
 
-/// What came out.
+/// The result of a scenario.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Measured {
     /// Operations per CPU-second of the provider, in the best round.
     pub(crate) per_cpu_second: f64,
     /// The same in the worst round.
     pub(crate) worst: f64,
-    /// Operations per second of the clock in the best round: how busy it was.
+    /// Operations per wall-clock second in the best round, which shows how busy the provider was.
     pub(crate) per_second: f64,
 }
 
 impl Measured {
-    /// In words.
+    /// Formats the measurement as one line.
     pub(crate) fn told(&self) -> String {
         let Self { per_cpu_second: rate, worst, per_second } = self;
         format!(
@@ -54,10 +54,10 @@ impl Measured {
     }
 }
 
-/// Carries a scenario out against all contenders, round by round in turn, so that whoever shares the machine is in the way of each
-/// of them alike.
+/// Runs a scenario against all contenders, interleaving their rounds so that other load on the machine affects them
+/// equally.
 ///
-/// For each the first operation that failed, if one did: a rate with failures in it means nothing.
+/// A contender's result is its first failed operation, if any, because a rate that includes failures is meaningless.
 pub(crate) async fn run(scenario: Scenario, contenders: &[Contender], pace: Pace) -> Vec<Result<Measured>> {
     let mut all = Vec::new();
     for contender in contenders {
@@ -75,7 +75,7 @@ pub(crate) async fn run(scenario: Scenario, contenders: &[Contender], pace: Pace
     all.into_iter().map(|runner| runner.map(|runner| runner.best)).collect()
 }
 
-/// One scenario at one contender.
+/// Runs one scenario against one contender.
 struct Runner {
     pids: Vec<u32>,
     workers: Vec<Arc<Mutex<Worker>>>,
@@ -83,7 +83,7 @@ struct Runner {
 }
 
 impl Runner {
-    /// Signs workers in and lets them warm it up.
+    /// Signs the workers in and warms the provider up.
     async fn start(scenario: Scenario, contender: &Contender, pace: Pace) -> Result<Self> {
         let mut workers = Vec::new();
         for target in contender.targets.iter().cycle().take(scenario.operation.at_once(pace.connections)) {
@@ -99,7 +99,11 @@ impl Runner {
         let (cpu, began) = (self.spent()?, Instant::now());
         let done = round(&self.workers, span).await? as f64;
         let (cpu, wall) = (self.spent()? - cpu, began.elapsed().as_secs_f64());
-        ensure!(cpu > 0.1, "{:?} spent {cpu:.2} s on {done} operations: are they the provider's?", self.pids);
+        ensure!(
+            cpu > 0.1,
+            "{:?} spent only {cpu:.2} s on {done} operations; are these the provider's process ids?",
+            self.pids
+        );
         let rate = done / cpu;
         if rate > self.best.per_cpu_second {
             self.best = Measured { per_cpu_second: rate, per_second: done / wall, ..self.best };
@@ -113,7 +117,7 @@ impl Runner {
     }
 }
 
-/// How many operations all workers finish within `span`.
+/// Returns the number of operations that all workers finish within `span`.
 async fn round(workers: &[Arc<Mutex<Worker>>], span: Duration) -> Result<u64> {
     let deadline = Instant::now() + span;
     let mut tasks = JoinSet::new();

@@ -1,4 +1,4 @@
-//! A provider that runs already.
+//! A provider that is already running.
 
 use std::str::FromStr;
 

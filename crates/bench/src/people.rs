@@ -1,5 +1,5 @@
-//! What an administrator waits for in a realm of very many people, at the admin API: a page of those whose names begin
-//! alike, how many there are, and one of them.
+//! Measures admin API latency in a realm with very many users: a page of a prefix search, the user count, and one user
+//! by id.
 
 use std::time::{Duration, Instant};
 
@@ -13,18 +13,19 @@ use crate::{
     process, say, setup,
 };
 
-/// People on a page.
+/// Users per page.
 const PAGE: usize = 100;
-/// Questions of a kind before any counts, and those that count.
+/// The number of warm-up requests and of measured requests, per kind.
 const TIMES: (usize, usize) = (20, 200);
 
-/// What names are made of: as in real ones, some beginnings are common and some are rare.
+/// The syllables of generated names. As in real names, some prefixes are common and some are rare.
 const SYLLABLES: [&str; 24] = [
     "ma", "an", "jo", "sa", "el", "li", "ka", "da", "ro", "be", "te", "ni", "cha", "gu", "fe", "hi", "pa",
     "vi", "lu", "os", "wen", "ya", "iv", "zo",
 ];
 
-/// First and last name of a person: 576 first names, 13,824 last ones, the first of them far more often than the last.
+/// Returns a user's first and last name, out of 576 first and 13,824 last names. Earlier names are far more frequent
+/// than later ones.
 pub(crate) fn names(number: usize) -> (String, String) {
     let spread = mixed(number as u64);
     let syllable = |digit: usize| {
@@ -38,8 +39,8 @@ pub(crate) fn names(number: usize) -> (String, String) {
     (name(0..2), name(2..5))
 }
 
-/// Spreads consecutive numbers over all bits, so that last names are the same among all who share a first name: the
-/// finalizer of `SplitMix64`.
+/// Spreads consecutive numbers over all bits, so that last names are independent of first names. This is the finalizer
+/// of `SplitMix64`.
 fn mixed(number: u64) -> u64 {
     let number = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -47,22 +48,22 @@ fn mixed(number: u64) -> u64 {
     number ^ (number >> 31)
 }
 
-/// User name of a person.
+/// Returns a user's username.
 pub(crate) fn username(number: usize) -> String {
     let (first, last) = names(number);
     format!("{first}.{last}{number}").to_lowercase()
 }
 
-/// Asks a server whose realm `crowd` has so many people, and says what each question took.
+/// Queries a server whose realm `crowd` has `users` users, and prints the latency of each kind of request.
 pub(crate) async fn ask(server: &Peer, admin: (&str, &str), users: usize) -> Result<()> {
     let mut desk = Desk::open(server, admin).await?;
     let page = |begins: &str| format!("users?search={begins}&max={PAGE}&briefRepresentation=true");
     let begins = |letters: usize| move |number: usize| page(&names(number).1.to_lowercase()[..letters]);
     let first = desk.get(&begins(3)(0)).await?;
-    let first = first.as_array().filter(|first| !first.is_empty()).context("nobody was found")?;
+    let first = first.as_array().filter(|first| !first.is_empty()).context("the search found no users")?;
     let ids: Vec<_> = first.iter().filter_map(|person| person["id"].as_str()).collect();
     let count = desk.get("users/count").await?;
-    ensure!(count == users, "there are {count} people, not {users}");
+    ensure!(count == users, "found {count} users, expected {users}");
 
     for letters in 1..=5 {
         let what = format!("a page of 100 by the first {letters} letters of a name");
@@ -73,7 +74,7 @@ pub(crate) async fn ask(server: &Peer, admin: (&str, &str), users: usize) -> Res
     desk.time("one user by id", |number| format!("users/{}", ids[number % ids.len()])).await
 }
 
-/// An administrator who asks one question after the other.
+/// An admin API client that sends one request at a time.
 struct Desk<'a> {
     http: Http,
     server: &'a Peer,
@@ -88,7 +89,7 @@ impl<'a> Desk<'a> {
         Ok(desk)
     }
 
-    /// For a minute.
+    /// Obtains an admin token, which is valid for a minute.
     async fn sign_in(&mut self) -> Result<()> {
         let token = setup::admin_token(&mut self.http, &self.server.url, self.admin).await?;
         self.token = format!("Bearer {token}");

@@ -1,4 +1,4 @@
-//! What the operating system says of a process.
+//! Reads process statistics from the operating system, and stops processes.
 
 #![expect(clippy::disallowed_methods, reason = "the load generator may wait for files")]
 
@@ -9,15 +9,15 @@ use std::{
 
 use anyhow::Context as _;
 
-/// Clock ticks of `/proc/PID/stat` in a second: 100 on every Linux that runs this.
+/// Clock ticks per second in `/proc/PID/stat`: 100 on every supported Linux.
 const TICKS: f64 = 100.0;
 
-/// What takes longer to end is ended by force.
+/// The time that a process has to exit before it is killed.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Ends a process as an operator would, so that it writes what it writes at its end.
+/// Stops a process with SIGTERM, as an operator would, so that it writes its files on exit.
 pub(crate) fn end(process: &mut Child) {
-    // The standard library knows SIGKILL alone; `kill` is a word of every shell, but not a program everywhere.
+    // The standard library can send only SIGKILL. `kill` is a builtin of every shell, but not always a program.
     let _ = Command::new("sh").args(["-c", &format!("kill {}", process.id())]).status();
     let began = Instant::now();
     while began.elapsed() < PATIENCE && matches!(process.try_wait(), Ok(None)) {
@@ -27,25 +27,25 @@ pub(crate) fn end(process: &mut Child) {
     let _ = process.wait();
 }
 
-/// CPU time of a process and of its children that have ended, in seconds.
+/// Returns the CPU time of a process and its exited children, in seconds.
 pub(crate) fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
     seconds(&std::fs::read_to_string(format!("/proc/{pid}/stat")).context("no such process")?)
 }
 
 fn seconds(stat: &str) -> anyhow::Result<f64> {
-    // The name stands in parentheses and may hold anything.
+    // The process name is in parentheses and may contain any character.
     let rest = stat.rsplit_once(") ").context("unreadable stat")?.1;
     let fields: Vec<&str> = rest.split(' ').collect();
     let ticks = |index: usize| fields.get(index).and_then(|text| text.parse::<f64>().ok()).unwrap_or(0.0);
     Ok((ticks(11) + ticks(12)) / TICKS)
 }
 
-/// Resident memory in bytes.
+/// Returns the resident memory in bytes.
 pub(crate) fn resident_bytes(pid: u32) -> anyhow::Result<f64> {
     status_bytes(pid, "VmRSS:")
 }
 
-/// The most resident memory that a process has had so far, in bytes.
+/// Returns the peak resident memory of a process, in bytes.
 pub(crate) fn peak_resident_bytes(pid: u32) -> anyhow::Result<f64> {
     status_bytes(pid, "VmHWM:")
 }
@@ -61,7 +61,7 @@ fn status_bytes(pid: u32, field: &str) -> anyhow::Result<f64> {
     Ok(kib * 1024.0)
 }
 
-/// The machine in a few words: its cores and their model.
+/// Describes the machine: its number of cores and their model.
 pub(crate) fn machine() -> String {
     let text = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = text.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
@@ -69,7 +69,7 @@ pub(crate) fn machine() -> String {
     format!("{cores} cores, {}", model.map_or("of an unnamed model", |(_, name)| name))
 }
 
-/// How many wanted to run on the machine in the last minute, as the system counts.
+/// Returns the one-minute load average.
 pub(crate) fn load() -> String {
     let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
     text.split(' ').next().unwrap_or("unknown").to_owned()

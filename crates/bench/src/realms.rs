@@ -80,7 +80,7 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
     Ok(std::fs::remove_dir_all(folder)?)
 }
 
-/// The rows of the table for a running server.
+/// Returns the table rows for a running server.
 async fn measure(
     options: &Options,
     server: &mut Server,
@@ -144,7 +144,7 @@ fn write(folder: &Path, count: u32) -> Result<()> {
     Ok(())
 }
 
-/// The configuration of a key provider with a new RSA key.
+/// Returns the configuration of a key provider with a new RSA key.
 fn rsa(key_use: &str, algorithm: &str) -> Result<Map<String, Value>> {
     let key = KeyMaterial::generate_rsa(RsaBits::B2048, "bench", std::time::UNIX_EPOCH.elapsed()?.as_secs())?;
     let material = key.to_component()?;

@@ -2,7 +2,7 @@
 
 use crate::setup::{BENCH, Client, EDDSA, ES256, RS256};
 
-/// One row of the table: an operation, over and over, by several workers.
+/// One row of the table: an operation that several workers repeat.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scenario {
     pub(crate) name: &'static str,
@@ -27,7 +27,7 @@ impl Scenario {
         Self { name, operation, client }
     }
 
-    /// All, in the order of the table.
+    /// All scenarios, in the order of the table.
     pub(crate) const ALL: [Self; 12] = {
         use Operation as Op;
         [
@@ -48,8 +48,8 @@ impl Scenario {
 }
 
 impl Operation {
-    /// At most so many at once: a password hash keeps a core busy by itself, and servers turn away those who would
-    /// have to wait long for one.
+    /// Returns the maximum concurrency. One password hash saturates a core, and servers reject logins that would wait
+    /// too long for one.
     pub(crate) fn at_once(self, connections: usize) -> usize {
         if self == Self::BrowserLogin { connections.min(4) } else { connections }
     }

@@ -1,4 +1,4 @@
-//! Keyraft itself, started by the benchmark on a folder of its own, with what starting takes.
+//! Starts Keyraft in its own folder and measures its startup time.
 
 use std::{
     net::TcpListener,
@@ -15,22 +15,22 @@ use crate::{
     process, setup,
 };
 
-/// A start that takes longer has failed.
+/// The time allowed for a start.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// A running server with an embedded store; it ends with this value.
+/// A running server with an embedded database. It is stopped on drop.
 pub(crate) struct Server {
     process: Child,
     folder: PathBuf,
     port: u16,
 }
 
-/// From the start of the process to the first access token of the administrator.
+/// The time from process start to the first admin access token.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StartUp {
-    /// In an empty folder: the database is made, keys are made.
+    /// With an empty folder, including the creation of the database and keys.
     pub(crate) first: Duration,
-    /// On what is there.
+    /// With existing data.
     pub(crate) again: Duration,
 }
 
@@ -61,7 +61,8 @@ impl Server {
         Ok((server, StartUp { first, again: began.elapsed() }))
     }
 
-    /// Starts the binary over what lies in a folder and is named by variables, and waits until it serves.
+    /// Starts the binary on an existing folder with the given environment variables, and waits until it serves
+    /// requests.
     pub(crate) async fn over(
         binary: &Path,
         folder: PathBuf,
@@ -99,7 +100,7 @@ impl Server {
         Ok(Restart { listening, first_token: began.elapsed() })
     }
 
-    /// As something to measure.
+    /// Returns the server as a provider to measure.
     pub(crate) fn peer(&self) -> Peer {
         let url = format!("http://127.0.0.1:{}", self.port);
         Peer { name: "Keyraft".to_owned(), url, pid: self.process.id() }
@@ -109,10 +110,10 @@ impl Server {
         let (began, base) = (Instant::now(), format!("http://127.0.0.1:{}", self.port));
         while let Err(error) = setup::admin_token(&mut Http::default(), &base, admin).await {
             if let Some(status) = self.process.try_wait()? {
-                bail!("the server ended: {status}; see {}", self.folder.join("log").display());
+                bail!("the server exited: {status}; see {}", self.folder.join("log").display());
             }
             if began.elapsed() > PATIENCE {
-                return Err(error.context("the server does not answer"));
+                return Err(error.context("the server does not respond"));
             }
             tokio::time::sleep(Duration::from_millis(2)).await;
         }

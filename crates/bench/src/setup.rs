@@ -1,4 +1,4 @@
-//! Getting a provider ready: its endpoints, the clients, one person.
+//! Prepares a provider: discovers its endpoints and creates the clients and one user.
 
 use anyhow::{Context as _, Result, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -11,7 +11,7 @@ use crate::{
     peer::Peer,
 };
 
-/// What scenarios need of a provider.
+/// The endpoints of a provider that scenarios use.
 #[derive(Clone, Debug)]
 pub(crate) struct Target {
     pub(crate) authorization: Url,
@@ -20,12 +20,12 @@ pub(crate) struct Target {
     pub(crate) userinfo: Option<Url>,
     pub(crate) jwks: Url,
     pub(crate) discovery: Url,
-    /// Whether it takes the password grant.
+    /// Whether it supports the password grant.
     pub(crate) has_password_grant: bool,
 }
 
 impl Target {
-    /// The same at one of several servers that share a public address.
+    /// Returns the same endpoints at one of several servers that share a public URL.
     pub(crate) fn moved(&self, public: &str, to: &str) -> Result<Self> {
         let moved = |url: &Url| -> Result<Url> {
             let path =
@@ -44,36 +44,36 @@ impl Target {
     }
 }
 
-/// A client that every provider knows.
+/// A client that is registered at every provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Client {
     pub(crate) id: &'static str,
-    /// What signs its access and ID tokens.
+    /// The algorithm that signs its access and ID tokens.
     pub(crate) alg: &'static str,
 }
 
-/// The secret of each of them.
+/// The secret of every client.
 const SECRET: &str = "bench-secret";
-/// Whose access tokens are good at introspection and userinfo, and who sends browsers.
+/// The client used for introspection, userinfo and browser logins.
 pub(crate) const BENCH: Client = Client { id: "bench", alg: "RS256" };
 pub(crate) const RS256: Client = Client { id: "bench-rs256", alg: "RS256" };
 pub(crate) const ES256: Client = Client { id: "bench-es256", alg: "ES256" };
 pub(crate) const EDDSA: Client = Client { id: "bench-eddsa", alg: "EdDSA" };
 const CLIENTS: [Client; 4] = [BENCH, RS256, ES256, EDDSA];
 
-/// The person whom every provider knows.
+/// The user that exists at every provider.
 pub(crate) const PERSON: (&str, &str) = ("bench", "bench-password");
-/// Where codes are sent.
+/// The redirect URI.
 pub(crate) const CALLBACK: &str = "http://127.0.0.1:9/cb";
 
 impl Client {
-    /// `Authorization` that proves the client (RFC 6749 section 2.3.1).
+    /// Returns the `Authorization` header that authenticates the client (RFC 6749 section 2.3.1).
     pub(crate) fn basic(self) -> String {
         format!("Basic {}", STANDARD.encode(format!("{}:{SECRET}", self.id)))
     }
 }
 
-/// Reads the discovery document; a server that has none at its address has realms, and one is made there.
+/// Reads the discovery document. If the URL has none, treats it as a server with realms and creates a realm there.
 pub(crate) async fn target(peer: &Peer, admin: (&str, &str)) -> Result<Target> {
     if Http::default().get(&discovery(&peer.url)?, Ask::plain()).await?.status.is_success() {
         return discover(&peer.url).await;
@@ -84,16 +84,16 @@ pub(crate) async fn target(peer: &Peer, admin: (&str, &str)) -> Result<Target> {
     realm(peer, admin, bench).await
 }
 
-/// A realm that is set so, with the clients and the person in it.
+/// Creates a realm with these settings, the clients and the user.
 pub(crate) async fn realm(peer: &Peer, admin: (&str, &str), settings: Value) -> Result<Target> {
-    let name = settings["realm"].as_str().context("a realm has a name")?.to_owned();
+    let name = settings["realm"].as_str().context("the settings have no realm name")?.to_owned();
     let mut desk = Desk::open(&peer.url, admin).await?;
     desk.make_realm(&name, settings).await?;
     desk.post(&format!("realms/{name}/users"), person(PERSON.0)).await?;
     discover(&format!("{}/realms/{name}", peer.url)).await
 }
 
-/// A realm for sessions by the ten thousand: many people, whose passwords are hashed as cheaply as a policy allows.
+/// Creates a realm for tens of thousands of sessions: many users, with the cheapest password hash that a policy allows.
 pub(crate) async fn crowd(peer: &Peer, admin: (&str, &str), people: u64) -> Result<Target> {
     let realm = json!({
         "realm": "bench-crowd", "enabled": true, "ssoSessionIdleTimeout": 36000, "accessTokenLifespan": 3600,
@@ -102,7 +102,7 @@ pub(crate) async fn crowd(peer: &Peer, admin: (&str, &str), people: u64) -> Resu
     let mut desk = Desk::open(&peer.url, admin).await?;
     desk.make_realm("bench-crowd", realm).await?;
     for number in 0..people {
-        // Its token lives for a minute, which a busy machine may need for a few hundred people.
+        // The admin token expires after a minute, which a busy machine may need for a few hundred users.
         if number % 50 == 0 {
             desk = Desk::open(&peer.url, admin).await?;
         }
@@ -111,14 +111,14 @@ pub(crate) async fn crowd(peer: &Peer, admin: (&str, &str), people: u64) -> Resu
     discover(&format!("{}/realms/bench-crowd", peer.url)).await
 }
 
-/// Who is in the crowd.
+/// Returns the username of a user of the large realm.
 pub(crate) fn crowd_name(number: u64) -> String {
     format!("person-{number}")
 }
 
 fn discovery(issuer: &str) -> Result<Url> {
     Url::parse(&format!("{issuer}/.well-known/openid-configuration"))
-        .with_context(|| format!("{issuer} is no URL"))
+        .with_context(|| format!("{issuer} is not a URL"))
 }
 
 async fn discover(issuer: &str) -> Result<Target> {
@@ -143,7 +143,7 @@ async fn discover(issuer: &str) -> Result<Target> {
     })
 }
 
-/// An administrator at Keycloak's admin API.
+/// A client of Keycloak's admin API.
 struct Desk {
     http: Http,
     base: String,
@@ -157,7 +157,7 @@ impl Desk {
         Ok(Self { http, base: base.to_owned(), token: format!("Bearer {token}") })
     }
 
-    /// A fresh realm of that name with the clients in it.
+    /// Creates the realm with the clients, replacing any realm of that name.
     async fn make_realm(&mut self, name: &str, realm: Value) -> Result<()> {
         let old = self.send(Method::DELETE, &format!("realms/{name}"), None).await?;
         ensure!(old.is_success() || old == 404, "cannot delete the old realm {name}: {old}");
@@ -188,7 +188,7 @@ impl Desk {
     }
 }
 
-/// An administrator's access token: the first thing that a fresh server is asked for.
+/// Obtains an admin access token, which is the first request to a new server.
 pub(crate) async fn admin_token(http: &mut Http, base: &str, admin: (&str, &str)) -> Result<String> {
     let url = Url::parse(&format!("{base}/realms/master/protocol/openid-connect/token"))?;
     let form = [

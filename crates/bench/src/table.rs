@@ -1,10 +1,11 @@
-//! The tables for documents: a row for each scenario, a column for each provider, and how the first compares.
+//! Formats the tables for the documentation: a row per scenario, a column per provider, and ratios to the first
+//! provider.
 
 use std::fmt::{self, Write as _};
 
 use crate::{bare::Bare, crowd::Growth, measure::Measured, process, scenario::Scenario, server::StartUp};
 
-/// Everything that one run found out.
+/// The results of one run.
 #[derive(Debug)]
 pub(crate) struct Findings {
     pub(crate) bare: Bare,
@@ -12,25 +13,25 @@ pub(crate) struct Findings {
     pub(crate) scenarios: Vec<Scenario>,
     /// The first is the one that the others are compared with.
     pub(crate) providers: Vec<Provider>,
-    /// What sessions cost the first in memory.
+    /// The memory cost of sessions at the first provider.
     pub(crate) growth: Option<Growth>,
 }
 
-/// What was found out about one provider.
+/// The results for one provider.
 #[derive(Debug)]
 pub(crate) struct Provider {
     pub(crate) name: String,
-    /// What came out of each scenario; `None` of one that it cannot do.
+    /// The result of each scenario; `None` for an unsupported one.
     pub(crate) rates: Vec<Option<Measured>>,
     /// Resident bytes before the scenarios and after them.
     pub(crate) resident: (f64, f64),
 }
 
 impl Findings {
-    /// As Markdown.
+    /// Formats the results as Markdown.
     ///
     /// # Errors
-    /// None: text takes every character.
+    /// Never fails: writing to a `String` always succeeds.
     pub(crate) fn markdown(&self) -> Result<String, fmt::Error> {
         let mut text = String::new();
         let names: Vec<_> = self.providers.iter().map(|provider| provider.name.as_str()).collect();
@@ -79,7 +80,7 @@ impl Findings {
     }
 }
 
-/// A rate of another provider, and how many times as many the first carries out.
+/// Formats another provider's rate, and the ratio of the first provider's rate to it.
 fn against(ours: Option<f64>, theirs: Option<f64>) -> String {
     match (ours, theirs) {
         (Some(ours), Some(theirs)) => format!(" {} ({:.1}×) |", count(theirs), ours / theirs),
@@ -88,7 +89,7 @@ fn against(ours: Option<f64>, theirs: Option<f64>) -> String {
     }
 }
 
-/// Whole, with commas; small ones with what three digits tell.
+/// Formats a number as an integer with thousands separators.
 pub(crate) fn count(number: f64) -> String {
     let whole = format!("{number:.0}");
     let mut text = String::new();

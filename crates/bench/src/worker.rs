@@ -1,4 +1,4 @@
-//! One of the workers that carry a scenario out, each with a connection of its own.
+//! A worker that runs a scenario over its own connection.
 
 use anyhow::{Context as _, Result, ensure};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -11,7 +11,7 @@ use crate::{
     setup::{PERSON, Target},
 };
 
-/// Its tokens are of a session of its own.
+/// A worker with its own session and tokens.
 pub(crate) struct Worker {
     scenario: Scenario,
     target: Target,
@@ -23,7 +23,7 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    /// Signs in, where the scenario needs somebody who is.
+    /// Creates a worker, and signs in if the scenario needs a session.
     pub(crate) async fn start(scenario: Scenario, target: Target) -> Result<Self> {
         let mut worker = Self {
             scenario,
@@ -60,7 +60,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Carries the operation out once.
+    /// Runs the operation once.
     pub(crate) async fn once(&mut self) -> Result<()> {
         match self.scenario.operation {
             Operation::ClientCredentials => {
@@ -111,7 +111,7 @@ impl Worker {
         self.http.post(&self.target.token, ask).await?.ok()?.json()
     }
 
-    /// A row that says ES256 is about tokens that are signed so.
+    /// Checks that a token is signed with the algorithm that the scenario's row names.
     fn ensure_algorithm(&self, token: &str) -> Result<()> {
         let header = token.split('.').next().filter(|_| token.matches('.').count() == 2).context("no JWT")?;
         let header: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(header)?)?;

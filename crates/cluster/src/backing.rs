@@ -1,6 +1,6 @@
-//! What this room asks of a database, which it does not know: rows that are written in batches and read on a miss.
+//! The database interface of this crate: rows that are written in batches and read when a session is not in memory.
 //!
-//! `core` implements it over the store. Nothing here waits for it but whoever asks for what only a row can tell.
+//! `core` implements it on top of the store. Only requests that need a row wait for the database.
 
 use std::fmt;
 
@@ -12,14 +12,14 @@ use crate::{
     session::Kind,
 };
 
-/// Why the database did not do what was asked.
+/// The reason a database operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum BackingError {
-    /// It cannot be reached, or did not answer: nothing is known.
-    #[error("the database is away")]
+    /// The database is unreachable or did not respond, so the result is unknown.
+    #[error("the database is unavailable")]
     Away(#[source] Box<dyn std::error::Error + Send + Sync>),
-    /// It answered, and will answer the same again.
-    #[error("the database refuses")]
+    /// The database rejected the operation and would reject a retry as well.
+    #[error("the database rejected the operation")]
     Refused(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 
@@ -28,53 +28,54 @@ pub enum BackingError {
 pub struct Batch {
     /// The rows; each may only replace one of a lower version.
     pub rows: Vec<Row>,
-    /// Where the position row moves to, if it is not there already.
+    /// The new value of the position row, unless it has already reached it.
     pub position: Version,
     /// The position that is known to be flushed. A database behind it has lost rows.
     pub flushed: Version,
 }
 
-/// How a batch went.
+/// The result of writing a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flushed {
-    /// The rows are there in these versions or in later ones.
+    /// The rows are stored in these versions or later ones.
     Done,
-    /// Nothing was written: the position row says this, which is behind what was flushed.
+    /// Nothing was written, because the position row holds this version, which is behind the flushed position.
     Behind(Version),
 }
 
-/// What the database says of sessions.
+/// Session rows read from the database.
 #[derive(Clone, Debug, Default)]
 pub struct Answer {
-    /// The rows that are there, ended ones included.
+    /// The rows found, including those of ended sessions.
     pub rows: Vec<LoadRow>,
-    /// What the position row said before they were read.
+    /// The value of the position row before the rows were read.
     pub position: Version,
 }
 
-/// Whose sessions.
+/// The realm, user or client whose sessions are listed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Whose {
-    /// All of a realm.
+    /// All sessions of a realm.
     Realm(RealmId),
-    /// Those of a user.
+    /// The sessions of a user.
     User(RealmId, UserId),
-    /// Those that a client may have a part in.
+    /// The sessions that may contain a client session of this client.
     Client(RealmId, ClientUuid),
 }
 
-/// The rows of one database.
+/// Storage of rows in one database.
 pub trait Backing: Send + Sync + fmt::Debug + 'static {
     /// Writes a batch in one transaction.
     fn flush(&self, batch: Batch) -> BoxFuture<'_, Result<Flushed, BackingError>>;
 
-    /// What the position row says; `None`: nothing was ever flushed.
+    /// Reads the position row; `None` if nothing was ever flushed.
     fn position(&self) -> BoxFuture<'_, Result<Option<Version>, BackingError>>;
 
-    /// Reads the rows of sessions, and the fences of their realms and users after them.
+    /// Reads the rows of sessions, and then the fences of their realms and users.
     fn find(&self, sessions: Vec<(String, Kind)>) -> BoxFuture<'_, Result<Answer, BackingError>>;
 
-    /// Sessions of somebody that are alive at `now`, by user and handle behind `after`, at most `limit`.
+    /// Lists at most `limit` of the owner's sessions that are live at `now`, ordered by user and session ID, starting
+    /// after `after`.
     fn list(
         &self,
         whose: Whose,
@@ -83,7 +84,7 @@ pub trait Backing: Send + Sync + fmt::Debug + 'static {
         page: (Option<(UserId, String)>, usize),
     ) -> BoxFuture<'_, Result<Answer, BackingError>>;
 
-    /// Reads the rows of logout notices that nobody has settled, by number behind `after`, at most `limit`. See
-    /// [`Row::of_stored_notice`].
+    /// Reads at most `limit` rows of unsettled logout notifications, ordered by ID, starting after `after`. See
+    /// [`Row::of_stored_notification`].
     fn notices(&self, after: Option<u64>, limit: usize) -> BoxFuture<'_, Result<Vec<Row>, BackingError>>;
 }

@@ -1,4 +1,4 @@
-//! The handle that other rooms hold: writing commands, reading, starting and stopping.
+//! The handle that other crates use to write commands, read the state, and start and stop the node.
 
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
@@ -22,30 +22,30 @@ use crate::{
 /// The interval at which a read checks whether the first second of a new epoch is over.
 const EPOCH_POLL: Duration = Duration::from_millis(20);
 
-/// Where and how the maps are kept.
+/// Storage and replication settings of a node.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The folder of log and snapshots; made if it is not there. One process at a time.
+    /// The directory for the log and snapshots, created if missing. Only one process may use it at a time.
     pub dir: PathBuf,
-    /// Bytes that the state may take before new sessions and markers are refused. Default: 1 GiB.
+    /// The state size in bytes at which new sessions and markers are rejected. Default: 1 GiB.
     pub max_state_bytes: u64,
     /// Bytes of log after which a snapshot is written. Default: 16 MiB.
     pub snapshot_after_bytes: u64,
-    /// Entries that a group of several keeps behind a snapshot: a node that was away for no longer catches up from
+    /// Entries that a multi-node group retains before a snapshot, so that a node that lags by no more can catch up from
     /// the log. Default: 10,000.
     pub kept_entries: u64,
-    /// Who else is in the group. Default: nobody.
+    /// The other members of the group. Default: none.
     pub group: Group,
-    /// How fast silence is taken for absence.
+    /// Heartbeat, election and connection timeouts.
     pub timing: Timing,
-    /// The database behind the maps. Default: none; then memory and disks are all there is.
+    /// The database behind the maps. Default: none, so the state exists only in memory and on disk.
     pub backing: Option<Arc<dyn Backing>>,
-    /// Where Raft, its log and the connections to peers run; one thread of their own does best
-    /// (`docs/decisions/0027-runtime-threads.md`). Default: where the maps are opened.
+    /// The runtime for Raft, its log and peer connections. A dedicated thread works best
+    /// (`docs/decisions/0027-runtime-threads.md`). Default: the caller's runtime.
     pub runtime: Option<Handle>,
 }
 
-/// Who takes part in keeping the maps.
+/// The nodes that replicate the maps.
 #[derive(Clone, Debug, Default)]
 pub enum Group {
     /// This node alone: no network, no certificates.
@@ -55,18 +55,18 @@ pub enum Group {
     Network(Box<NetworkSettings>),
 }
 
-/// How fast silence is taken for absence; the same on every node.
+/// Heartbeat, election and connection timeouts. They must be the same on every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// How often a leader speaks. Default: 100 ms.
+    /// The interval between the leader's heartbeats. Default: 100 ms.
     pub heartbeat: Duration,
-    /// The least silence after which a node asks for an election. Default: 300 ms.
+    /// The minimum election timeout. Default: 300 ms.
     pub election_min: Duration,
-    /// The most; a leader without a majority for so long takes no more commands. Default: 600 ms.
+    /// The maximum election timeout. A leader without a quorum for this long stops accepting commands. Default: 600 ms.
     pub election_max: Duration,
-    /// Silence after which a connection is taken for dead. Default: 2 s.
+    /// The time without traffic after which a connection counts as dead. Default: 2 s.
     pub lost: Duration,
-    /// How long making a connection may take, certificates included. Default: 500 ms.
+    /// The timeout for establishing a connection, including the TLS handshake. Default: 500 ms.
     pub connect: Duration,
 }
 
@@ -83,7 +83,7 @@ impl Default for Timing {
 }
 
 impl Settings {
-    /// The defaults, in that folder.
+    /// Returns the default settings for a data directory.
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self {
             dir: dir.into(),
@@ -98,11 +98,11 @@ impl Settings {
     }
 }
 
-/// How the cluster is, for operators.
+/// Raft and state metrics for operators.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Metrics {
-    /// Whether this node leads.
+    /// Whether this node is the leader.
     pub is_leader: bool,
     /// The last entry in the log.
     pub last_log: u64,
@@ -112,7 +112,7 @@ pub struct Metrics {
     pub snapshot: u64,
     /// Live and expired objects in all maps.
     pub entries: u64,
-    /// What they are taken to cost, in bytes.
+    /// Their estimated size in bytes.
     pub bytes: u64,
 }
 
@@ -131,13 +131,13 @@ impl fmt::Debug for Cluster {
 }
 
 impl Cluster {
-    /// Opens the maps in a folder: reads the last snapshot, applies the log behind it, and leads at once where
-    /// this node is the only voter.
+    /// Opens the maps in a directory: reads the last snapshot and applies the log after it. A sole voter becomes leader
+    /// immediately.
     ///
     /// # Errors
-    /// [`Error::Storage`] when the folder cannot be used (another process has it, say), [`Error::Damaged`] when
-    /// what is in it fails its checksums, [`Error::Away`] when nothing is in it and the database does not say whether
-    /// it has sessions.
+    /// [`Error::Storage`] if the directory is unusable (for example, locked by another process), [`Error::Damaged`] if
+    /// a checksum fails, and [`Error::Unavailable`] if the directory is empty and the database cannot be checked for
+    /// sessions.
     pub fn open(settings: Settings) -> BoxFuture<'static, Result<Self, Error>> {
         Box::pin(async move {
             let (backing, is_alone) = (settings.backing.clone(), matches!(settings.group, Group::Alone));
@@ -159,13 +159,13 @@ impl Cluster {
         })
     }
 
-    /// Proposes a command; answers when it has been applied, and so is on disk on a majority of the voters.
+    /// Proposes a command and returns once it is applied, and therefore on disk on a majority of the voters.
     ///
-    /// A command that was begun may go through even if the returned future is dropped.
+    /// A command that has been submitted may be applied even if the returned future is dropped.
     ///
     /// # Errors
-    /// [`Error::Invalid`] before anything is written; [`Error::Away`] where only the database could tell; all others
-    /// leave open whether it was applied.
+    /// [`Error::Invalid`] before anything is written; [`Error::Unavailable`] if the command needs a row that cannot be
+    /// read. After any other error the command may or may not have been applied.
     pub async fn write(&self, command: Command) -> Result<Outcome, Error> {
         check(&command)?;
         let Some(persist) = &self.persist else { return self.engine.write(command).await };
@@ -181,7 +181,7 @@ impl Cluster {
         Err(Error::unsettled())
     }
 
-    /// Fails while it is not known whether a lost log left rows behind.
+    /// Fails until it is known whether a lost log left rows in the database.
     fn check_begun(&self) -> Result<(), Error> {
         if self.has_begun() { Ok(()) } else { Err(Error::unasked()) }
     }
@@ -191,7 +191,7 @@ impl Cluster {
         self.persist.as_ref().is_none_or(|persist| persist.has_begun())
     }
 
-    /// What reads rows.
+    /// Returns the row loader.
     pub(crate) fn loader(&self) -> Result<&Loader, Error> {
         self.persist.as_ref().map(|persist| &persist.loader).ok_or_else(Error::unsettled)
     }
@@ -204,11 +204,11 @@ impl Cluster {
         &self.engine
     }
 
-    /// A read that sees every write answered before this call.
+    /// Returns a linearizable view, which reflects every write acknowledged before this call.
     ///
     /// # Errors
-    /// When this node cannot know whether it is up to date: [`Error::NoQuorum`], [`Error::Stopped`]; [`Error::Away`] of a
-    /// cluster that is new, until its database has said whether it holds sessions.
+    /// [`Error::NoQuorum`] or [`Error::Stopped`] if this node cannot confirm that it is up to date. A new cluster
+    /// returns [`Error::Unavailable`] until it has checked the database for sessions.
     pub async fn view(&self) -> Result<View, Error> {
         self.engine.read().await?;
         self.check_begun()?;
@@ -223,30 +223,32 @@ impl Cluster {
         }
     }
 
-    /// Whether what this node knows without asking is current: within the last 1.5 s a leader that a majority
-    /// follows gave its word, and what was committed by then is applied here. Where this is false, nothing may
-    /// be served that depends on who is signed in or on what an administrator changed.
+    /// Whether the local state is current: this node heard from a leader with a quorum within the last 1.5 s and has
+    /// applied what was committed by then.
+    ///
+    /// If this is false, nothing may be served that depends on sessions or on changes by administrators.
     pub fn is_informed(&self) -> bool {
         self.engine.is_informed()
     }
 
-    /// The same, once this node has applied what it has word of. `false` within 1.5 s: that word grew too old first.
+    /// Like [`Self::has_recent_leader_contact`], but waits until the entries known to be committed are applied. Returns
+    /// `false` within 1.5 s if the contact expires first.
     pub async fn informed(&self) -> bool {
         self.engine.informed().await
     }
 
-    /// Hands the leadership over, if this node has it, and waits until another leads, at most 2 s.
+    /// Transfers leadership if this node is the leader, and waits at most 2 s for the new leader.
     pub fn step_down(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.engine.step_down())
     }
 
-    /// How the cluster is.
+    /// Returns the current metrics.
     pub fn metrics(&self) -> Metrics {
         self.engine.metrics()
     }
 
-    /// Whether this node's part of the log is at work. Where it has stopped by itself (its disk failed, a task of it
-    /// panicked) only a restart helps. Says nothing of a quorum.
+    /// Whether Raft is running on this node, regardless of quorum. If it stopped by itself (disk failure, task panic),
+    /// only a restart helps.
     pub fn is_running(&self) -> bool {
         self.engine.is_running()
     }
@@ -255,7 +257,7 @@ impl Cluster {
         self.engine.members()
     }
 
-    /// Stops: what was accepted is written and synced, then the folder is given free.
+    /// Writes and syncs all accepted entries, stops Raft and unlocks the data directory.
     ///
     /// # Errors
     /// [`Error::Storage`] when the last sync failed.
@@ -269,13 +271,13 @@ impl Cluster {
     }
 }
 
-/// How often a command may meet a session that has to be loaded first.
+/// The maximum number of attempts for a command whose session has to be loaded first.
 const LOADS: u32 = 3;
 
-/// The most that a command may take in the log. The doors refuse earlier; this keeps the log's readers safe.
+/// The maximum encoded size of a command. Endpoints enforce lower limits; this one protects readers of the log.
 const COMMAND_BYTES_MAX: usize = 64 << 10;
 
-/// Refuses what no caller may propose, before it reaches the log.
+/// Rejects invalid commands before they reach the log.
 fn check(command: &Command) -> Result<(), Error> {
     let size = postcard::serialize_with_flavor(command, Size::default());
     if size.map_or(true, |size| size > COMMAND_BYTES_MAX) {
@@ -288,7 +290,7 @@ fn check(command: &Command) -> Result<(), Error> {
     };
     match handle::slot_of_sid(&start.sid) {
         Some(slot) if slot == handle::slot_of_user(&start.realm, &start.user) => Ok(()),
-        Some(_) => Err(Error::Invalid("the session handle is not of its user's slot")),
-        None => Err(Error::Invalid("the session handle is none")),
+        Some(_) => Err(Error::Invalid("the session ID is not in its user's slot")),
+        None => Err(Error::Invalid("the session ID is malformed")),
     }
 }

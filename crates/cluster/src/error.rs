@@ -1,41 +1,41 @@
-//! What can go wrong between a caller and the maps.
+//! Errors of commands and reads.
 
 use std::path::PathBuf;
 
 use crate::backing::BackingError;
 
-/// Why a command or a read got no answer. None of them means "no": what was asked is unknown (503).
+/// The reason a command or read failed. No variant is a negative answer: the result is unknown (503).
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// No leader is known, or it cannot reach a majority.
     #[error("no quorum")]
     NoQuorum,
-    /// No answer in time; the command may have been applied or may yet be.
-    #[error("no answer in time")]
+    /// The request timed out; the command may have been applied or may yet be.
+    #[error("the request timed out")]
     Timeout,
-    /// Too many commands of this node wait for their answer.
+    /// This node has too many commands in flight.
     #[error("too many commands in flight")]
     Busy,
     /// The cluster has been shut down, or stopped itself after a failed write.
     #[error("the cluster has stopped")]
     Stopped,
-    /// Not every node knows this command yet: the cluster must have this version first, which it takes by itself when all
-    /// nodes run a release that supports it.
+    /// Not every node supports this command yet. It needs this cluster version, which takes effect automatically once
+    /// all nodes run a release that supports it.
     #[error("the cluster must have version {0} first: upgrade all nodes")]
     TooEarly(u32),
-    /// A command that no caller may propose: a handle that is none, or too many bytes.
+    /// An invalid command: a malformed session ID, or too many bytes.
     #[error("command refused: {0}")]
     Invalid(&'static str),
-    /// The cluster's network cannot be used: an address that is taken, names or certificates that do not fit.
+    /// The cluster's network is unusable: the address is in use, or names or certificates do not match.
     #[error("cluster network failed")]
     Network(#[source] std::io::Error),
-    /// This node must not take part any more, and why; its word would not count.
+    /// This node must no longer participate in the cluster, for the given reason.
     #[error("this node is fenced: {0}")]
     Fenced(String),
-    /// What an operator asked for was refused.
+    /// An operator's request was refused.
     #[error("{0}")]
     Refused(String),
-    /// What only the database holds cannot be read now.
+    /// Data that only the database holds cannot be read now.
     #[error("sessions that are not in memory cannot be read")]
     Away(#[source] BackingError),
     /// The data folder cannot be read or written.
@@ -46,18 +46,18 @@ pub enum Error {
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// A description of the damage.
         what: String,
     },
 }
 
 impl Error {
-    /// The cluster is new, and its database has not been asked yet.
+    /// Creates the error for a new cluster that has not checked its database yet.
     pub(crate) fn unasked() -> Self {
-        Self::Away(BackingError::Away("the database has not said yet whether it holds sessions".into()))
+        Self::Away(BackingError::Away("the database has not been checked for sessions yet".into()))
     }
 
-    /// A session was loaded again and again, and gone each time.
+    /// Creates the error for a session that was loaded repeatedly and was gone each time.
     pub(crate) fn unsettled() -> Self {
         Self::Away(BackingError::Away("sessions do not stay in memory".into()))
     }

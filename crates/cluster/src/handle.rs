@@ -1,7 +1,7 @@
-//! Handles say where their object lives, so that any node can address it without a lookup.
+//! Handles, such as session IDs, encode the slot of their object, so that any node can address it without a lookup.
 //!
-//! A `sid` is 24 characters of base64url over 18 bytes: ten bits of slot, then 134 random bits. The slot is
-//! that of its user, so that a person's sessions, codes, markers and failures lie together.
+//! A `sid` is 24 characters of base64url over 18 bytes: ten bits of slot, then 134 random bits. The slot is that of its
+//! user, so that a user's sessions, codes, markers and failures are stored together.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use keyraft_model::{RealmId, UserId};
@@ -10,18 +10,18 @@ use sha2::{Digest, Sha256};
 
 use crate::command::Hash;
 
-/// How many slots the maps are divided into; a property of the data, never to be changed.
+/// The number of slots that the maps are divided into. Stored data depends on it, so it must never change.
 pub const SLOTS: u16 = 1024;
 
-/// The length of a session handle in characters.
+/// The length of a session ID in characters.
 pub const SID_LENGTH: usize = 24;
 
-/// A session handle as bytes: what maps are ordered by.
+/// A session ID as bytes, by which the maps are ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Sid([u8; 18]);
 
 impl Sid {
-    /// Reads a handle; `None` for anything [`new_sid`] cannot have made.
+    /// Parses a session ID; `None` for anything that [`new_sid`] cannot have produced.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut bytes = [0; 18];
         let is_handle = text.len() == SID_LENGTH
@@ -29,22 +29,22 @@ impl Sid {
         is_handle.then_some(Self(bytes))
     }
 
-    /// The slot in its first ten bits.
+    /// Returns the slot in its first ten bits.
     pub(crate) fn slot(self) -> u16 {
         first_ten_bits(&self.0)
     }
 
-    /// The handle as text.
+    /// Returns the ID as a string.
     pub(crate) fn text(self) -> String {
         URL_SAFE_NO_PAD.encode(self.0)
     }
 
-    /// Its first bytes, of which 54 bits are random: two of one slot hardly ever share them.
+    /// Returns its first bytes. 54 of their bits are random, so two IDs in one slot rarely share them.
     pub(crate) fn prefix(self) -> [u8; 8] {
         self.0.first_chunk().copied().unwrap_or_default()
     }
 
-    /// The lowest and the highest handle with those first bytes.
+    /// Returns the lowest and highest ID with this prefix.
     pub(crate) fn with_prefix(prefix: [u8; 8]) -> (Self, Self) {
         let (mut low, mut high) = (Self::MIN, Self::MAX);
         low.0[..8].copy_from_slice(&prefix);
@@ -52,32 +52,32 @@ impl Sid {
         (low, high)
     }
 
-    /// The lowest and the highest handle, for ranges.
+    /// The lowest and highest ID, for ranges.
     pub(crate) const MIN: Self = Self([0; 18]);
     pub(crate) const MAX: Self = Self([0xff; 18]);
 }
 
-/// A fresh random handle for a session of that user.
+/// Generates a random session ID for a user.
 pub fn new_sid(realm: &RealmId, user: &UserId) -> String {
     in_slot(slot_of_user(realm, user))
 }
 
-/// A fresh random device code for the request that has that user code; carries its slot.
+/// Generates a random device code that encodes the slot of the request with this user code.
 pub fn new_device_code(realm: &RealmId, user_code: &Hash) -> String {
     in_slot(slot_of_user_code(realm, user_code))
 }
 
-/// The slot that a device code names; `None` for a text that is none.
+/// Returns the slot encoded in a device code; `None` if it is malformed.
 pub fn slot_of_device_code(code: &str) -> Option<u16> {
     slot_of_sid(code)
 }
 
-/// A fresh random handle for a pushed authorization request.
+/// Generates a random handle for a pushed authorization request.
 pub fn new_request_handle() -> String {
     in_slot(rand::rng().random_range(0..SLOTS))
 }
 
-/// A random handle of that slot.
+/// Generates a random handle in a slot.
 fn in_slot(slot: u16) -> String {
     let mut bytes: [u8; 18] = rand::rng().random();
     let [high, low] = (slot << 6).to_be_bytes();
@@ -86,38 +86,38 @@ fn in_slot(slot: u16) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// The slot in which a session handle lives; `None` for a text that is no handle.
+/// Returns the slot encoded in a session ID; `None` if it is malformed.
 pub fn slot_of_sid(sid: &str) -> Option<u16> {
     Sid::parse(sid).map(Sid::slot)
 }
 
-/// The slot of everything that belongs to a user.
+/// Returns the slot of everything that belongs to a user.
 pub fn slot_of_user(realm: &RealmId, user: &UserId) -> u16 {
     slot_of_owner(realm, user.as_str())
 }
 
-/// A user's slot, and what he is found by within it.
+/// Returns a user's slot and the tag that indexes the user within it.
 pub(crate) fn place_of_user(realm: &RealmId, user: &UserId) -> (u16, [u8; 4]) {
     let hash = digest([realm.as_str().as_bytes(), user.as_str().as_bytes()]);
     (first_ten_bits(&hash), [hash[2], hash[3], hash[4], hash[5]])
 }
 
-/// The slot of a device's request.
+/// Returns the slot of a device authorization request.
 pub(crate) fn slot_of_user_code(realm: &RealmId, user_code: &Hash) -> u16 {
     first_ten_bits(&digest([realm.as_str().as_bytes(), user_code]))
 }
 
-/// The slot of what belongs to a user or a client, by its id.
+/// Returns the slot for a user or client ID.
 pub(crate) fn slot_of_owner(realm: &RealmId, owner: &str) -> u16 {
     first_ten_bits(&digest([realm.as_str().as_bytes(), owner.as_bytes()]))
 }
 
-/// The slot in the first ten bits of a hash.
+/// Returns the slot in the first ten bits of a hash.
 pub(crate) fn first_ten_bits(bytes: &[u8]) -> u16 {
     u16::from_be_bytes([bytes[0], bytes[1]]) >> 6
 }
 
-/// SHA-256 over parts, each behind its length, so that no two lists of parts read alike.
+/// Computes SHA-256 over length-prefixed parts, so that different lists of parts never have the same input.
 pub(crate) fn digest<const N: usize>(parts: [&[u8]; N]) -> [u8; 32] {
     let mut hash = Sha256::new();
     for part in parts {
@@ -159,6 +159,6 @@ mod tests {
         );
     }
 
-    /// Worked out once; another value would lose every session at an upgrade.
+    /// Computed once. A different value would lose every session in an upgrade.
     const SLOT_OF_MASTER_0A1B: u16 = 786;
 }

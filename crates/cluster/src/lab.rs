@@ -1,19 +1,19 @@
-//! Switches that tests alone have: bugs that are put in on purpose, so that the suite can be seen to find them, a
-//! wall clock that is wrong, a build that is some releases ahead.
+//! Test-only switches: injected bugs that the suite must detect, a wrong wall clock, and a build that simulates a later
+//! release.
 //!
-//! They are there in builds with debug assertions. In any other each function here is a constant that reads nothing,
-//! and the compiler takes out what hangs on it: no environment reaches these lines in a binary that is shipped.
+//! They exist only in builds with debug assertions. In other builds each function is a constant that reads nothing and
+//! the compiler removes the dependent code, so environment variables cannot affect a released binary.
 
-/// A bug that the tests must find.
+/// An injected bug that the tests must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Plant {
-    /// Entries count as synced when they are handed over.
+    /// Entries count as synced as soon as they are submitted.
     AckBeforeFsync,
-    /// A disk that was wiped founds again under the id of the one before it.
+    /// A wiped disk initialises the group again under its predecessor's ID.
     ReusedId,
-    /// Answers are kept by their number, not until they have arrived.
+    /// A fixed number of responses is retained, rather than all that have not arrived.
     WindowByCount,
-    /// Nobody looks whether a command was answered before.
+    /// Retried commands are not deduplicated.
     NoWindow,
     /// Ending a session panics while it is decided.
     PanickingCommand,
@@ -21,7 +21,7 @@ pub(crate) enum Plant {
 
 #[cfg(debug_assertions)]
 impl Plant {
-    /// As `KEYRAFT_TEST_PLANT` names it.
+    /// Returns its name in `KEYRAFT_TEST_PLANT`.
     fn name(self) -> &'static str {
         match self {
             Self::AckBeforeFsync => "ack-before-fsync",
@@ -33,25 +33,25 @@ impl Plant {
     }
 }
 
-/// Whether this bug was put in.
+/// Whether this bug is injected.
 #[cfg(debug_assertions)]
 pub(crate) fn is_planted(plant: Plant) -> bool {
     static PLANTED: std::sync::OnceLock<Option<String>> = std::sync::OnceLock::new();
     PLANTED.get_or_init(|| std::env::var("KEYRAFT_TEST_PLANT").ok()).as_deref() == Some(plant.name())
 }
 
-/// It never was.
+/// Always false in a release build.
 #[cfg(not(debug_assertions))]
 pub(crate) const fn is_planted(_: Plant) -> bool {
     false
 }
 
-/// How far this node's wall clock is off, in microseconds: the file that `KEYRAFT_TEST_CLOCK` names says it in
-/// milliseconds, and may say something else at any time.
+/// Returns the offset of this node's wall clock in microseconds. The file named by `KEYRAFT_TEST_CLOCK` holds it in
+/// milliseconds and may change at any time.
 #[cfg(debug_assertions)]
 pub(crate) fn clock_off_us(boot_us: i64) -> i64 {
     use std::sync::{Mutex, OnceLock, PoisonError};
-    /// Between two looks at the file.
+    /// The interval between reads of the file.
     const LOOK_US: i64 = 50_000;
     static FILE: OnceLock<Option<std::path::PathBuf>> = OnceLock::new();
     static KNOWN: Mutex<(i64, i64)> = Mutex::new((i64::MIN, 0));
@@ -66,13 +66,13 @@ pub(crate) fn clock_off_us(boot_us: i64) -> i64 {
     known.1
 }
 
-/// It is as the machine says.
+/// Always zero in a release build.
 #[cfg(not(debug_assertions))]
 pub(crate) const fn clock_off_us(_: i64) -> i64 {
     0
 }
 
-/// How many releases ahead of what it is this build takes itself for: `KEYRAFT_TEST_AHEAD`.
+/// Returns the number of releases by which this build pretends to be ahead: `KEYRAFT_TEST_AHEAD`.
 #[cfg(debug_assertions)]
 pub(crate) fn ahead() -> u16 {
     static AHEAD: std::sync::OnceLock<u16> = std::sync::OnceLock::new();
@@ -80,16 +80,16 @@ pub(crate) fn ahead() -> u16 {
     *AHEAD.get_or_init(read)
 }
 
-/// None.
+/// Always zero in a release build.
 #[cfg(not(debug_assertions))]
 pub(crate) const fn ahead() -> u16 {
     0
 }
 
-/// A command that only a build which is ahead knows; it does nothing.
+/// A no-op command that only a build that is ahead supports.
 pub(crate) const OF_NEXT: &[u8] = b"\x7fof the next release";
 
-/// Whether a build that is ahead has not seen its own command applied yet; `applied`: it has, just now.
+/// Whether a build that is ahead has yet to see its own command applied. Pass `applied` to record that it has.
 pub(crate) fn waits_for_next(applied: bool) -> bool {
     use std::sync::atomic::{AtomicBool, Ordering};
     static APPLIED: AtomicBool = AtomicBool::new(false);
@@ -97,7 +97,7 @@ pub(crate) fn waits_for_next(applied: bool) -> bool {
     ahead() > 0 && !APPLIED.load(Ordering::Relaxed)
 }
 
-/// Whether these bytes are a command that this build knows because it is ahead.
+/// Whether these bytes are a command that this build supports only because it is ahead.
 pub(crate) fn is_of_next(body: &[u8]) -> bool {
     ahead() > 0 && body == OF_NEXT
 }

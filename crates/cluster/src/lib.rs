@@ -1,10 +1,10 @@
-//! Remembers what must survive a node; the only room with openraft.
+//! Replicates the state that must survive the loss of a node. This is the only crate that uses openraft.
 //!
-//! Maps with time limits (sessions, codes, markers, counters) held in memory and changed only by commands
-//! that went through the log. A [`Cluster`] takes commands ([`Cluster::write`]) and gives linearizable reads
-//! ([`Cluster::view`]). `machine` applies commands and is pure; `maps` says what each command does; `engine`
-//! is the log, the snapshots and openraft. This room knows nothing of OAuth, SQL or HTTP, and refuses to
-//! answer "no" where the truth is "cannot tell": that is an [`Error`].
+//! Expiring maps (sessions, codes, markers, counters) are held in memory and changed only by commands in the Raft log.
+//! A [`Cluster`] accepts commands ([`Cluster::write`]) and provides linearizable reads ([`Cluster::view`]). `machine`
+//! is the pure state machine, `maps` defines the effect of each command, and `engine` contains the log, the snapshots
+//! and openraft. This crate is independent of OAuth, SQL and HTTP. It never reports "not found" when the result is
+//! unknown: that is an [`Error`].
 
 pub mod backing;
 pub mod command;

@@ -1,7 +1,7 @@
-//! Looks for the nodes of a cluster from outside, for an operator who wonders why they do not find each other.
+//! Probes the nodes of a cluster from outside, to diagnose why they do not find each other.
 //!
-//! It goes the way that a node goes: discovery, TLS, the first words. It asks for somebody who does not exist, so whoever
-//! answers says who he is, turns it away, and remembers nothing of it.
+//! The probe takes the same steps as a node: discovery, TLS and the handshake. It addresses a node that does not exist,
+//! so the peer identifies itself, rejects the connection and keeps no state about it.
 
 use std::time::Duration;
 
@@ -18,34 +18,34 @@ use crate::{
     versions,
 };
 
-/// What was met at an address.
+/// The result of probing one address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sight {
     /// `host:port`.
     pub address: String,
-    /// Who answers there, or why nobody does.
+    /// The node that responded, or the reason why none did.
     pub node: Result<Neighbour, String>,
 }
 
-/// A node that answers.
+/// A node that responded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Neighbour {
     /// Its name.
     pub name: String,
     /// Its build's version.
     pub version: String,
-    /// How far its clock is ahead of this machine's, in milliseconds; half the time that it took to ask is chance.
+    /// The offset of its clock ahead of this machine's, in milliseconds, accurate to half the round-trip time.
     pub clock_offset_ms: i64,
-    /// Until when its certificate is good, in Unix seconds.
+    /// The expiry of its certificate, in Unix seconds.
     pub certificate_until: Option<i64>,
-    /// Why the two could not talk, if they could not.
+    /// The reason why the two nodes could not communicate, if any.
     pub objection: Option<String>,
 }
 
 /// Dials every address that discovery finds for a node with these settings, itself included.
 ///
 /// # Errors
-/// What is wrong with this node's own certificate.
+/// If this node's own certificate is invalid.
 pub async fn look_around(network: &NetworkSettings, patience: Duration) -> Result<Vec<Sight>, String> {
     let Formation::Founded(founding) = &network.formation else { return Ok(Vec::new()) };
     let identity = Identity::new(network)?;
@@ -82,7 +82,7 @@ async fn meet(
     })
 }
 
-/// What a node with these settings and no disk would say of itself.
+/// Builds the handshake message of a node with these settings and no data folder.
 fn introduction(network: &NetworkSettings) -> Hello {
     Hello {
         protocol: versions::protocols(),

@@ -1,4 +1,4 @@
-//! What is done to the data folder of a node that is stopped. The log's lock keeps a running node out.
+//! Operations on the data folder of a stopped node. The log's lock excludes a running node.
 
 use std::{
     fs, io,
@@ -19,11 +19,11 @@ pub struct Survivor {
     pub cluster: String,
     /// The node's name.
     pub name: String,
-    /// Where its peers reach it, `host:port`.
+    /// Its advertised address, `host:port`.
     pub addr: String,
 }
 
-/// What a recovery came to.
+/// The result of a recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recovered {
     /// The epoch that begins.
@@ -32,14 +32,14 @@ pub struct Recovered {
     pub entries: u64,
 }
 
-/// Begins a new epoch with what one survivor holds, as its only member.
+/// Starts a new epoch from one survivor's data, with the survivor as the only member.
 ///
-/// All that is in its log counts, committed or not: of what was answered it loses only what it never received. The
-/// epoch is higher, so the others are fenced.
+/// Its whole log is kept, committed or not, so the only acknowledged writes that are lost are those it never received.
+/// The higher epoch fences the other nodes.
 ///
 /// # Errors
-/// [`Error::Refused`] where another node has begun a new epoch, or the folder is of no cluster; [`Error::Storage`]
-/// where the node runs, or the database gives no answer. The folder is changed last, so after an error it is as it was.
+/// [`Error::Refused`] if another node has started a new epoch, or the folder belongs to no cluster; [`Error::Storage`]
+/// if the node is running or the database is unavailable. The folder is changed last, so an error leaves it unchanged.
 pub async fn recover(
     folder: &Path,
     survivor: &Survivor,
@@ -48,7 +48,7 @@ pub async fn recover(
     let opened = rewrite(folder.to_owned()).await?;
     let identity = opened.identity().clone();
     let Some(seat) = identity.seat.clone().filter(|_| identity.is_formed) else {
-        return Err(Error::Refused("the data folder is of no cluster".to_owned()));
+        return Err(Error::Refused("the data folder does not belong to a cluster".to_owned()));
     };
     let away = |error| Error::Storage(io::Error::other(error));
     let incarnation = hex(&identity.incarnation);
@@ -87,22 +87,22 @@ pub async fn recover(
     Ok(Recovered { epoch, entries })
 }
 
-/// Has a node pass over an entry of the log that its version cannot read, from its next start on.
+/// Makes a node skip a log entry that its version cannot decode, from its next start on.
 ///
-/// The same must be done on every node. `name` is the entry's, `INDEX-HASH`, as the node said it when it stopped.
+/// This must be done on every node. `name` is the entry's `INDEX-HASH`, which the node logged when it stopped.
 ///
 /// # Errors
-/// [`Error::Storage`] where the node runs, the name is none, or the file system refuses.
+/// [`Error::Storage`] if the node is running, the name is invalid, or a file operation fails.
 pub fn skip(folder: &Path, name: &str) -> Result<(), Error> {
     let _lock = crate::engine::offline::lock(folder).map_err(Error::Storage)?;
     Skips::add(folder, name).map_err(Error::Storage)
 }
 
-/// Moves what a node holds of an earlier membership out of the way; its next start is that of a new disk. Returns
-/// where it is now; `None` where there was nothing.
+/// Moves a node's data from an earlier membership aside, so that it next starts as a new disk. Returns the new path;
+/// `None` if there was no data.
 ///
 /// # Errors
-/// [`Error::Storage`] where the node runs, or the file system refuses.
+/// [`Error::Storage`] if the node is running or a file operation fails.
 pub fn set_aside(folder: &Path) -> Result<Option<PathBuf>, Error> {
     if !folder.join("identity").exists() {
         return Ok(None);

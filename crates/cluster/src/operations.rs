@@ -1,4 +1,4 @@
-//! What operators ask of a node of a cluster, from its start on: also while it waits for the others.
+//! Operator commands for a cluster node. They are available from its start, even while it waits for its peers.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -6,31 +6,31 @@ use futures::future::BoxFuture;
 
 use crate::{Cluster, Error, Status, members::Members};
 
-/// Something that an operator wants.
+/// An operator command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// Look for other nodes at this address as well, `host:port`.
     Join(String),
-    /// Take this node out of the cluster for good.
+    /// Remove this node from the cluster permanently.
     Leave,
-    /// Take a member out that does not answer, by its name.
+    /// Remove an unresponsive member by name.
     Remove(String),
-    /// Have that member lead, or whoever is best.
+    /// Transfer leadership to this member, or to the best candidate.
     Transfer(Option<String>),
-    /// Form the cluster anew with the fresh nodes that are here: all members' disks are lost.
+    /// Form the cluster again with the fresh nodes that are present, after all members' disks are lost.
     Reform,
-    /// Write the state down now, so that the next start has less to replay.
+    /// Take a snapshot now, so that the next start replays less.
     Snapshot,
 }
 
-/// An operator's way to a node, given to it in its settings. Clones lead to the same node.
+/// The handle for operator commands, passed to a node in its settings. Clones refer to the same node.
 #[derive(Clone, Debug, Default)]
 pub struct Operators(Arc<OnceLock<Weak<Members>>>);
 
 impl Operators {
-    /// Leads to that node from now on.
+    /// Binds the handle to a node.
     pub(crate) fn lead_to(&self, members: &Arc<Members>) {
-        // One node opens with these settings; a second would have settings of its own.
+        // Only one node opens with these settings; a second would have its own.
         drop(self.0.set(Arc::downgrade(members)));
     }
 
@@ -38,7 +38,7 @@ impl Operators {
         self.0.get().and_then(Weak::upgrade).ok_or(Error::Stopped)
     }
 
-    /// How the cluster is, as its leader sees it, or as this node does where there is none.
+    /// Returns the cluster's status as the leader sees it, or as this node does if there is no leader.
     ///
     /// # Errors
     /// [`Error::Stopped`] before the node has begun to open, and after it was closed.
@@ -46,7 +46,7 @@ impl Operators {
         Box::pin(async move { Ok(self.members()?.overall().await) })
     }
 
-    /// Why this node is not ready; `None`: it is. From memory, and of this node alone.
+    /// Returns the reason this node is not ready; `None` if it is ready. Reads only this node's memory.
     pub fn unready(&self) -> Option<String> {
         match self.members() {
             Ok(members) => members.unready(),
@@ -54,10 +54,10 @@ impl Operators {
         }
     }
 
-    /// Does what an operator asks for, and returns when it is done.
+    /// Runs an operator command and returns when it is done.
     ///
     /// # Errors
-    /// [`Error::Refused`] with the reason, for people; [`Error::NoQuorum`] where nobody can decide.
+    /// [`Error::Refused`] with a human-readable reason; [`Error::NoQuorum`] if there is no leader to decide.
     pub fn operate(&self, operation: Operation) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let members = self.members()?;
@@ -77,7 +77,7 @@ impl Operators {
 }
 
 impl Cluster {
-    /// How the cluster is; see [`Operators::status`]. `None` where this node is alone.
+    /// Returns the cluster's status; see [`OperatorHandle::status`]. `None` on a standalone node.
     pub async fn status(&self) -> Option<Status> {
         match self.members() {
             Some(members) => Some(members.overall().await),
@@ -85,7 +85,7 @@ impl Cluster {
         }
     }
 
-    /// Why this node is not ready; `None`: it is. From memory, and of this node alone.
+    /// Returns the reason this node is not ready; `None` if it is ready. Reads only this node's memory.
     pub fn unready(&self) -> Option<String> {
         let asks = || {
             (!self.has_begun()).then(|| "the database has not said yet whether it holds sessions".to_owned())

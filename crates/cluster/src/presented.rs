@@ -1,4 +1,4 @@
-//! What can be told of an authorization code before it is redeemed. It decides nothing: only a command redeems.
+//! Inspects an authorization code before it is redeemed. This decides nothing; only a command redeems a code.
 
 use keyraft_model::{RealmId, UserId};
 
@@ -10,28 +10,29 @@ use crate::{
     session::{Kind, Notes},
 };
 
-/// A code that somebody presents.
+/// The state of a presented authorization code.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Presented {
-    /// It was never issued, is over or burnt: redeeming it would change nothing.
+    /// It was never issued, has expired or was invalidated, so redeeming it would change nothing.
     Unknown,
-    /// It was redeemed before, or its session is not there.
+    /// It was already redeemed, or its session does not exist.
     Spent,
-    /// It was issued so, and this node knows of no use.
+    /// It was issued with these values, and this node has seen no use of it.
     Fresh {
-        /// Where its user lives.
+        /// The user's realm.
         realm: RealmId,
-        /// Who signed in.
+        /// The user who signed in.
         user: UserId,
-        /// What the authorization request said.
+        /// The parameters of the authorization request.
         notes: Notes,
     },
 }
 
 impl Cluster {
-    /// Looks at the code of that session and SHA-256.
+    /// Looks up a code by its session ID and SHA-256.
     ///
-    /// What a code was issued for never changes, so a node that has it asks nobody. Only "unknown" needs the leader's word.
+    /// A code's parameters never change, so a node that has the code needs no read round. Only "unknown" must be
+    /// confirmed with the leader.
     ///
     /// # Errors
     /// As [`Cluster::view_of`].

@@ -1,4 +1,4 @@
-//! Reading what may not be in memory, and what the log says of changed entities.
+//! Reads of sessions that may not be in memory, and of the entity changes recorded in the log.
 
 use std::{collections::BTreeMap, ops::ControlFlow, sync::Arc, time::Duration};
 
@@ -13,21 +13,23 @@ use crate::{
     view::Found,
 };
 
-/// How often a load may find that it has to be done again.
+/// The maximum number of load attempts per read.
 const TRIES: u32 = 3;
 
 impl Cluster {
-    /// As [`Cluster::view`], once that session is in memory if there is one anywhere: what the view does not show then
-    /// does not exist.
+    /// Like [`Cluster::view`], but loads the session first if necessary, so that a session missing from the view does
+    /// not exist.
     ///
     /// # Errors
-    /// As [`Cluster::view`]; [`Error::Away`] where only the database could tell, and it does not.
+    /// As [`Cluster::view`]; [`Error::Unavailable`] if the database is needed and cannot be read.
     pub async fn view_of(&self, sid: &str, kind: Kind) -> Result<View, Error> {
         Ok(self.find(sid, kind, None).await?.0)
     }
 
-    /// The live session of that handle, if there is one anywhere, and the view that shows it. A verified refresh token
-    /// proves a use that a row may not know of: a session whose row is over is alive if it was `used` since.
+    /// Returns the live session with this ID from memory or the database, with the view that contains it.
+    ///
+    /// A verified refresh token proves a use that the row may not reflect: a session whose row has expired is live if
+    /// it was `used` since.
     ///
     /// # Errors
     /// As [`Cluster::view_of`].
@@ -40,7 +42,7 @@ impl Cluster {
         let mut has_asked = false;
         for _ in 0..TRIES {
             let view = self.view().await?;
-            // Others may have found its row over, who could not prove a later use.
+            // A request without proof of a later use may already have found its row expired.
             let may_prove = !has_asked
                 && used.is_some_and(|used| view.epoch_began().is_some_and(|began| used.at <= began));
             match view.find(sid, kind) {
@@ -53,7 +55,7 @@ impl Cluster {
         Err(Error::unsettled())
     }
 
-    /// As [`Cluster::view`], once the sessions of that user are in memory.
+    /// Like [`Cluster::view`], but loads the user's sessions first.
     ///
     /// # Errors
     /// As [`Cluster::view_of`].
@@ -67,8 +69,8 @@ impl Cluster {
         self.view().await
     }
 
-    /// A page of the sessions of a realm or client: `max` behind the `first`, those in memory before those that only
-    /// the database holds.
+    /// Returns a page of a realm's or client's sessions: `max` sessions after skipping `first`. Those in memory precede
+    /// those that only the database holds.
     ///
     /// # Errors
     /// As [`Cluster::view_of`].
@@ -110,8 +112,7 @@ impl Cluster {
         Ok(found)
     }
 
-    /// How many sessions a client has a part in, wherever they are. Where some are in the database alone, their rows are
-    /// read.
+    /// Counts a client's sessions in memory and in the database. If some are only in the database, their rows are read.
     ///
     /// # Errors
     /// As [`Cluster::view_of`].
@@ -134,7 +135,7 @@ impl Cluster {
         Ok(count)
     }
 
-    /// Every client of a realm with its numbers of online and offline sessions, where it has any; as
+    /// Returns the online and offline session counts of every client of a realm that has sessions; counted like
     /// [`Cluster::count_of_client`].
     ///
     /// # Errors
@@ -161,17 +162,17 @@ impl Cluster {
         Ok(counts.into_iter().map(|(client, (online, offline))| (client, online, offline)).collect())
     }
 
-    /// How many changes of entities have been applied here: see [`Cluster::change_of`].
+    /// Returns the sequence number of the last entity change applied here; see [`Cluster::change_of`].
     pub fn changes_seq(&self) -> u64 {
         self.shared().changes_seq()
     }
 
-    /// The highest number of a change that is not remembered any more.
+    /// Returns the highest sequence number of a change that is no longer tracked.
     pub fn changes_forgotten(&self) -> u64 {
         self.shared().read().changes.forgotten()
     }
 
-    /// The last change of an entity that was applied here, if it is among the newest 100,000.
+    /// Returns the last change of an entity applied here, if it is among the newest 100,000.
     pub fn change_of(&self, kind: &str, realm: &RealmId, entity: &str) -> Option<ChangeRecord> {
         self.shared().read().changes.of(kind, realm, entity)
     }
@@ -188,23 +189,23 @@ impl Cluster {
         View::new(Arc::clone(self.shared()))
     }
 
-    /// The cluster's epoch: a number of another one says nothing in this.
+    /// Returns the cluster's epoch. Sequence numbers from different epochs are not comparable.
     pub fn epoch(&self) -> u64 {
         self.shared().read().epoch.number
     }
 
-    /// The copies that other members hold under these bytes, as they are kept.
+    /// Returns the documents that other members have cached under this key, in their stored form.
     pub fn ask_copies(&self, key: Vec<u8>) -> BoxFuture<'_, Vec<Vec<u8>>> {
         Box::pin(self.engine().ask_copies(key))
     }
 
-    /// Serves this node's copies to the other members, who ask for them while the database is away.
+    /// Serves this node's cache to the other members, which query it while the database is unavailable.
     pub fn serve_copies(&self, source: Arc<dyn CopySource>) {
         self.engine().serve_copies(source);
     }
 
-    /// Waits until every member has applied what was answered before this call. Members that stay silent for `silent`
-    /// are not waited for: by then they serve nothing.
+    /// Waits until every member has applied the writes acknowledged before this call. Members that are unresponsive for
+    /// `silent` are not waited for, because by then they serve nothing.
     pub fn applied_everywhere(&self, silent: Duration) -> BoxFuture<'_, ()> {
         Box::pin(self.engine().applied_everywhere(silent))
     }

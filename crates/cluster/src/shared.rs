@@ -1,4 +1,4 @@
-//! The state as readers and the log share it.
+//! The state, shared between readers and the applier.
 
 use std::{
     io,
@@ -25,13 +25,13 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// Over a state that was recovered, with entries that are to be passed over if this build cannot read them.
+    /// Wraps a recovered state. The entries in `skips` are skipped if this build cannot decode them.
     pub(crate) fn new(state: State, skips: Skips) -> Self {
         let time = LeaderTime::new(state.clock);
         Self::at(time, state, skips)
     }
 
-    /// As [`Shared::new`], at a time of the caller's.
+    /// Like [`Shared::new`], with a time source provided by the caller.
     pub(crate) fn at(time: LeaderTime, state: State, skips: Skips) -> Self {
         let (changes_seq, epoch) = (AtomicU64::new(state.changes.seq()), AtomicU64::new(state.epoch.number));
         Self { state: RwLock::new(state), time, skips, changes_seq, epoch }
@@ -40,7 +40,7 @@ impl Shared {
     /// Applies an entry.
     ///
     /// # Errors
-    /// For one that this build cannot read and nobody said to skip: this node must stop, loudly.
+    /// If this build cannot decode the entry and it is not marked to be skipped. The node must then stop with an error.
     pub(crate) fn apply(&self, index: u64, entry: &Entry) -> io::Result<Arc<Outcome>> {
         let mut state = self.write();
         let outcome = match state.apply(index, entry) {
@@ -48,7 +48,7 @@ impl Shared {
             Err(unknown) if self.skips.has(&unknown) => {
                 tracing::warn!(
                     entry = unknown.name(),
-                    "an entry that this version cannot read is passed over, as told"
+                    "skipping an entry that this version cannot decode, as requested"
                 );
                 state.skip(index, entry)
             }
@@ -65,7 +65,7 @@ impl Shared {
         Ok(outcome)
     }
 
-    /// Puts a state that came as a snapshot in place.
+    /// Replaces the state with one from a snapshot.
     pub(crate) fn install(&self, new: State) {
         let (seq, epoch) = (new.changes.seq(), new.epoch.number);
         *self.write() = new;
@@ -78,32 +78,35 @@ impl Shared {
         self.write().changes.journal.take()
     }
 
-    /// The epoch that the state is of. Costs nothing.
+    /// Returns the state's epoch without locking.
     pub(crate) fn epoch(&self) -> u64 {
         self.epoch.load(Ordering::Acquire)
     }
 
-    /// The number of the last `Changed` that was applied; see [`crate::View::changes_seq`]. Costs nothing.
+    /// Returns the sequence number of the last applied `Changed` without locking; see [`crate::View::changes_seq`].
     pub(crate) fn changes_seq(&self) -> u64 {
         self.changes_seq.load(Ordering::Acquire)
     }
 
-    /// Begins a leadership. `is_first`: nobody led since this node was started, so time may jump; otherwise it goes on
-    /// where the last leader's was. A node whose clock is not its peers' gives the leadership up, which is the
-    /// members' concern; until then time is theirs.
+    /// Starts the leader's clock. `is_first` means that there has been no leader since this node started, so time may
+    /// jump; otherwise it continues from the last leader's time.
+    ///
+    /// If this node's clock disagrees with its peers', `members` makes it give up leadership; until then it uses their
+    /// time.
     pub(crate) fn begin_leadership(&self, is_first: bool) {
         let begin = if is_first { Begin::AfterFullStop } else { Begin::Among };
         if let Err(error) = self.time.take_over(self.read().clock, begin) {
-            tracing::error!(%error, "this node leads and its clock is not its peers'; time is theirs");
+            tracing::error!(%error, "this node is the leader but its clock disagrees with its peers'; using their time");
         }
     }
 
-    /// The state, to read. Deciding never panics through the lock, so a poisoned one holds a whole state.
+    /// Locks the state for reading. Panics in decisions never cross the lock, so a poisoned lock still holds a
+    /// consistent state.
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, State> {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The state, to apply to.
+    /// Locks the state for applying entries.
     pub(crate) fn write(&self) -> RwLockWriteGuard<'_, State> {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
@@ -119,7 +122,7 @@ impl Shared {
     }
 }
 
-/// For gauges, which are floating-point: exact up to 2^53.
+/// Converts a number for a floating-point gauge; exact up to 2^53.
 #[expect(clippy::cast_precision_loss, reason = "gauges are floating-point")]
 pub(crate) fn as_f64(number: u64) -> f64 {
     number as f64

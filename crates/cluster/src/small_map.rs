@@ -1,8 +1,8 @@
 //! A map for a handful of entries: sorted, in one allocation of just the right size.
 //!
-//! A node of the standard library's `BTreeMap` has room for eleven entries from the first on; in a session
-//! with two clients and a few notes that is most of what the session takes. Entries are in the order of their
-//! keys, on every node, and are encoded as those of any map.
+//! A node of the standard library's `BTreeMap` has capacity for eleven entries from the start, which would be most of
+//! the size of a session with two clients and a few notes. Entries are ordered by key on every node, and are encoded
+//! like those of any map.
 
 use std::{borrow::Borrow, fmt, marker::PhantomData, ops::Index};
 
@@ -11,57 +11,57 @@ use serde::{
     de::{MapAccess, Visitor},
 };
 
-/// How many entries room is made for on someone's word; more are allocated as they come.
+/// The maximum number of entries preallocated from an untrusted size hint. More are allocated as they arrive.
 const HANDFUL: usize = 32;
 
-/// See the head of this file.
+/// A sorted map in a single exactly sized allocation.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SmallMap<K, V>(Vec<(K, V)>);
 
 impl<K, V> SmallMap<K, V> {
-    /// An empty map; allocates nothing.
+    /// Creates an empty map without allocating.
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
-    /// How many entries there are.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there is none.
+    /// Whether the map is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The entries, by key.
+    /// Iterates over the entries in key order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> + ExactSizeIterator + Clone {
         self.0.iter().map(|(key, value)| (key, value))
     }
 
-    /// The keys, in order.
+    /// Iterates over the keys in order.
     pub fn keys(&self) -> impl DoubleEndedIterator<Item = &K> + ExactSizeIterator + Clone {
         self.0.iter().map(|(key, _)| key)
     }
 
-    /// The values, by key.
+    /// Iterates over the values in key order.
     pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + ExactSizeIterator + Clone {
         self.0.iter().map(|(_, value)| value)
     }
 
-    /// The values, by key, to change.
+    /// Iterates mutably over the values in key order.
     pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> + ExactSizeIterator {
         self.0.iter_mut().map(|(_, value)| value)
     }
 
-    /// Keeps the entries that `keep` says.
+    /// Retains the entries for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.0.retain_mut(|(key, value)| keep(key, value));
     }
 }
 
 impl<K: Ord, V> SmallMap<K, V> {
-    /// The value of a key.
+    /// Returns the value of a key.
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -69,7 +69,7 @@ impl<K: Ord, V> SmallMap<K, V> {
         self.place(key).ok().map(|place| &self.0[place].1)
     }
 
-    /// The value of a key, to change.
+    /// Returns the value of a key mutably.
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -77,7 +77,7 @@ impl<K: Ord, V> SmallMap<K, V> {
         self.place(key).ok().map(|place| &mut self.0[place].1)
     }
 
-    /// Whether there is a key.
+    /// Whether the key is present.
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -85,9 +85,9 @@ impl<K: Ord, V> SmallMap<K, V> {
         self.place(key).is_ok()
     }
 
-    /// Puts a value and returns the one it replaces.
+    /// Inserts a value and returns the one it replaces.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        // Most come in their order.
+        // Most keys are inserted in order.
         if self.0.last().is_none_or(|(last, _)| *last < key) {
             self.0.reserve_exact(1);
             self.0.push((key, value));
@@ -134,9 +134,9 @@ impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for SmallMap<K, V> {
 impl<K: Ord + Borrow<Q>, V, Q: Ord + ?Sized> Index<&Q> for SmallMap<K, V> {
     type Output = V;
 
-    /// The value of a key that is known to be there.
+    /// Returns the value of a key that must be present.
     fn index(&self, key: &Q) -> &V {
-        self.get(key).expect("the key is there, as the caller knows")
+        self.get(key).expect("the key must be present")
     }
 }
 

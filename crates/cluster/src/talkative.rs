@@ -1,17 +1,17 @@
-//! Libraries below this room that tell more than an operator wants to read.
+//! The log targets of dependencies that are too noisy for operators.
 
 use tracing::level_filters::LevelFilter;
 
-/// Log targets, and the most that each of them should say unless somebody asks for more.
+/// Log targets with their default maximum level, which applies unless more is requested.
 pub const TALKATIVE: [(&str, LevelFilter); 6] = [
-    // Each heartbeat and each entry that a lost node does not answer is a warning, ten a second. That it is lost is told
-    // once, by the connection to it.
+    // Every heartbeat and entry that an unreachable node does not acknowledge is a warning, ten per second. The
+    // connection to it reports the loss once.
     ("openraft::core::heartbeat", LevelFilter::ERROR),
     ("openraft::engine::handler::replication_handler", LevelFilter::ERROR),
     ("openraft::replication", LevelFilter::ERROR),
     // Each unanswered vote request is a warning, and the first election begins before the other founders are ready.
     ("openraft::core::raft_core", LevelFilter::ERROR),
-    // Every step of theirs at `info`.
+    // These log every step at `info`.
     ("openraft", LevelFilter::WARN),
     ("log", LevelFilter::WARN),
 ];

@@ -1,10 +1,10 @@
-//! The leader's time: never behind the state's clock, never jumping while anybody leads.
+//! The leader's time, which is never behind the state's clock and never jumps while there is a leader.
 //!
-//! The wall clock is read once, when a leadership begins after a full stop; from then on time is what has
-//! elapsed since, drawn to the wall clock by at most a millisecond per second. Followers keep the leader's time
-//! as they hear it, so that the next leader goes on where the last one was: a clock that is stepped on any node
-//! neither ends sessions early nor gives them more time. Whose wall clock is not its peers' may not lead, and until it
-//! hears a leader it goes by theirs.
+//! The wall clock is read once, when the first leadership after a full stop begins. From then on, time advances with
+//! the elapsed time and is slewed towards the wall clock by at most a millisecond per second. Followers track the
+//! leader's time, so the next leader continues from it: stepping the clock on any node neither shortens nor extends
+//! sessions. A node whose wall clock disagrees with its peers' must not be leader, and uses their clocks until it hears
+//! from a leader.
 
 use std::{
     collections::BTreeMap,
@@ -22,16 +22,16 @@ use crate::lab;
 pub(crate) struct LeaderTime<C = System> {
     clocks: C,
     inner: Mutex<Inner>,
-    /// Where there are peers.
+    /// The peers' clocks, if there are peers.
     peers: OnceLock<Arc<PeerClocks>>,
 }
 
-/// The wall clocks of peers, as handshakes and pulses tell them.
+/// The wall clocks of peers, as reported in handshakes and status heartbeats.
 #[derive(Debug, Default)]
 pub(crate) struct PeerClocks(Mutex<BTreeMap<u64, Told>>);
 
-/// A clock and when it said so, by this node's boot time: whatever its own wall clock does, it knows theirs. In
-/// microseconds.
+/// A peer's clock reading and this node's boot time when it arrived, in microseconds. This makes it independent of this
+/// node's wall clock.
 #[derive(Clone, Copy, Debug)]
 struct Told {
     clock: i64,
@@ -39,7 +39,7 @@ struct Told {
 }
 
 impl PeerClocks {
-    /// A peer's wall clock is at that Unix millisecond, now.
+    /// Records a peer's current wall clock, in Unix milliseconds.
     pub(crate) fn note(&self, peer: u64, clock: UnixMs) {
         self.note_at(peer, clock, boot_us());
     }
@@ -49,7 +49,7 @@ impl PeerClocks {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, told);
     }
 
-    /// What they are at now; of a peer that has said nothing for a while, nothing.
+    /// Returns the peers' clocks extrapolated to this boot time, omitting those without a recent sample.
     fn at(&self, boot: i64) -> Vec<UnixMs> {
         let told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let ages = told.values().map(|told| (told.clock, boot.saturating_sub(told.at)));
@@ -58,14 +58,14 @@ impl PeerClocks {
     }
 }
 
-/// All in microseconds.
+/// The clock's state, in microseconds.
 #[derive(Debug)]
 struct Inner {
-    /// The leader's time when it was last asked.
+    /// The leader's time at the last read.
     now: i64,
-    /// When that was, since the machine was started.
+    /// The boot time of that read.
     asked: i64,
-    /// What has elapsed and has not been used for drawing yet.
+    /// Elapsed time that has not yet been used for slewing.
     undrawn: i64,
     /// Whether it is a leader's time, not merely this node's wall clock.
     is_heard: bool,
@@ -73,13 +73,13 @@ struct Inner {
 
 /// The clocks of a machine.
 pub(crate) trait Clocks {
-    /// The wall clock, in microseconds since 1970.
+    /// Returns the wall clock in microseconds since 1970.
     fn wall_us(&self) -> i64;
-    /// Elapsed time in microseconds that runs on while the machine sleeps.
+    /// Returns the elapsed time in microseconds, including time in which the machine slept.
     fn boot_us(&self) -> i64;
 }
 
-/// Clocks that functions read: this machine's, or those of a simulation.
+/// Clocks read through function pointers: this machine's, or those of a simulation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct System {
     /// As [`Clocks::wall_us`].
@@ -88,33 +88,34 @@ pub(crate) struct System {
     pub(crate) boot: fn() -> i64,
 }
 
-/// How a leadership begins.
+/// The circumstances in which a leadership starts.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Begin {
-    /// Nobody has led since all nodes were started: time jumps to the wall clock, or to where the peers' clocks agree
-    /// that it should be.
+    /// There has been no leader since all nodes started. Time jumps to the wall clock, or to the time on which the
+    /// peers' clocks agree.
     AfterFullStop,
-    /// Others were there before.
+    /// There was an earlier leader.
     Among,
 }
 
-/// A wall clock is not its peers': its node must not lead.
+/// The error for a wall clock that disagrees with its peers'. Its node must not be leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the wall clock is {millis} ms off the median of its peers")]
 pub(crate) struct ClockOff {
-    /// How far it is ahead; negative: behind.
+    /// The offset by which it is ahead; negative if it is behind.
     pub(crate) millis: i64,
 }
 
-/// A clock may be drawn by one part in a thousand.
+/// The maximum slew rate is one part in this many.
 const SLEW: i64 = 1_000;
-/// How far apart clocks may be.
+/// The maximum allowed skew between clocks.
 const APART: i64 = 2_000_000;
-/// How long a peer's clock is believed without another word of it: a heartbeat of pulses, and some.
+/// The time for which a peer's clock sample stays valid, which spans several status heartbeats.
 const FRESH: i64 = 10_000_000;
 
 impl LeaderTime {
-    /// This node's wall clock, or the state's clock if that is ahead, until it hears of a leader or leads.
+    /// Starts at this node's wall clock, or at the state's clock if that is ahead, until the node hears from a leader
+    /// or becomes one.
     pub(crate) fn new(clock: UnixMs) -> Self {
         Self::with(System { wall: wall_us, boot: boot_us }, clock)
     }
@@ -137,9 +138,9 @@ impl<C: Clocks> LeaderTime<C> {
         *self.lock() = Inner { now, asked: self.clocks.boot_us(), undrawn: 0, is_heard };
     }
 
-    /// Goes by these peers' clocks as well.
+    /// Takes these peers' clocks into account.
     pub(crate) fn heed(&self, peers: Arc<PeerClocks>) {
-        // It is set once, by whoever made both.
+        // Set once, during assembly.
         drop(self.peers.set(peers));
     }
 
@@ -147,17 +148,17 @@ impl<C: Clocks> LeaderTime<C> {
         self.peers.get().map(|peers| peers.at(self.clocks.boot_us())).unwrap_or_default()
     }
 
-    /// Begins a leadership, never before the state's clock.
+    /// Starts a leadership, at a time that is never before the state's clock.
     ///
     /// # Errors
-    /// [`ClockOff`]: this node must not lead. Time is where its peers know it to be.
+    /// [`ClockOff`] if this node must not be leader. The time then follows its peers.
     pub(crate) fn take_over(&self, clock: UnixMs, begin: Begin) -> Result<(), ClockOff> {
         let (wall, peers) = (self.clocks.wall_us(), self.peers());
         let is_off = check(wall, &peers);
         let heard = self.now();
         let goes_on = matches!(begin, Begin::Among) && self.lock().is_heard;
         match (goes_on, &is_off) {
-            // The leader's time goes on; who never heard it takes the clock that its peers share.
+            // Continue the leader's time. A node that never heard it uses the clock on which its peers agree.
             (true, Ok(())) => self.set(micros_of(heard.max(clock)), true),
             (true, Err(_)) => {}
             (false, _) => self.set(agreed(wall, &peers).max(micros_of(clock)), true),
@@ -165,8 +166,8 @@ impl<C: Clocks> LeaderTime<C> {
         is_off
     }
 
-    /// Notes the time of an entry that was applied. A leader that speaks now is no more than moments behind this
-    /// node's idea of its time; an older entry is one that is caught up on, and says nothing of now.
+    /// Observes the time of an applied entry. A current leader's entry is at most moments behind this node's estimate;
+    /// an older one comes from catching up and is ignored.
     pub(crate) fn observe(&self, entry: UnixMs) {
         let own = micros_of(self.now());
         let entry = micros_of(entry);
@@ -177,8 +178,8 @@ impl<C: Clocks> LeaderTime<C> {
         }
     }
 
-    /// The time now. Of a leader: never earlier than any time given before. Before a leader was heard it is this node's
-    /// wall clock, or its peers' where they agree that it is off.
+    /// Returns the current time, which on a leader never decreases. Before any leader is heard, it is this node's wall
+    /// clock, or its peers' if they agree that it is wrong.
     pub(crate) fn now(&self) -> UnixMs {
         let mut inner = self.lock();
         let asked = self.clocks.boot_us();
@@ -197,14 +198,14 @@ impl<C: Clocks> LeaderTime<C> {
     }
 }
 
-/// A time drawn towards the wall clock, in microseconds, by no more than its share of what has elapsed.
+/// Slews a time in microseconds towards the wall clock, by at most the allowed fraction of the elapsed time.
 fn drawn(now: i64, elapsed: i64, wall: i64) -> i64 {
     let most = elapsed / SLEW;
     now.saturating_add((wall.saturating_sub(now)).clamp(-most, most))
 }
 
-/// The middle of this clock and of those of peers; of an even number the one of both in the middle that is nearer to
-/// this one: with one peer it cannot be told whose is wrong.
+/// Returns the median of this clock and the peers'. For an even count it is the middle clock nearer to this one,
+/// because with one peer it is unknown which is wrong.
 fn agreed(wall: i64, peers: &[UnixMs]) -> i64 {
     let mut all: Vec<i64> = peers.iter().map(|peer| micros_of(*peer)).chain([wall]).collect();
     all.sort_unstable();
@@ -212,7 +213,7 @@ fn agreed(wall: i64, peers: &[UnixMs]) -> i64 {
     if low.abs_diff(wall) <= high.abs_diff(wall) { low } else { high }
 }
 
-/// Whether a wall clock is within two seconds of the median of others; alone it is right.
+/// Checks that a wall clock is within two seconds of the peers' median. Without peers it passes.
 fn check(wall: i64, peers: &[UnixMs]) -> Result<(), ClockOff> {
     let mut peers = peers.to_vec();
     peers.sort_unstable();
@@ -243,8 +244,8 @@ impl Clocks for System {
     }
 }
 
-/// This machine's wall clock, in microseconds since 1970.
-#[expect(clippy::disallowed_methods, reason = "the one place where this room reads the wall clock")]
+/// Returns this machine's wall clock in microseconds since 1970.
+#[expect(clippy::disallowed_methods, reason = "the only place where this crate reads the wall clock")]
 pub(crate) fn wall_us() -> i64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
@@ -252,7 +253,7 @@ pub(crate) fn wall_us() -> i64 {
         .saturating_add(lab::clock_off_us(boot_us()))
 }
 
-/// Elapsed time that runs on while the machine sleeps.
+/// Returns the elapsed time, including time in which the machine slept.
 pub(crate) fn boot_us() -> i64 {
     #[cfg(target_os = "linux")]
     let clock = ClockId::Boottime;

@@ -1,10 +1,10 @@
-//! Which build may talk to which, and when a command may be proposed.
+//! Compatibility between builds: which may connect to each other, and when a command may be proposed.
 //!
-//! Two numbers. The *protocol* is what nodes say to each other; each build speaks a range of it. The *cluster version*
-//! is what all members can apply; it is part of the state, rises by one when every member supports the next, and never
-//! falls. A command that a version brought is proposed only once the cluster has it, so that no older build ever
-//! meets it in the log; until then a release can be taken back. A build that does not support what the cluster has
-//! is refused at the handshake.
+//! There are two numbers. The *protocol* defines peer messages; each build supports a range of protocols. The *cluster
+//! version* defines what all members can apply; it is part of the state, rises by one when every member supports the
+//! next, and never falls. A command is proposed only once the cluster has the version that introduced it, so no older
+//! build ever finds it in the log; until then a release can be rolled back. A build that does not support the cluster's
+//! version is rejected at the handshake.
 
 use crate::{
     lab,
@@ -16,40 +16,40 @@ use crate::{
 /// that an earlier build would not know.
 const CLUSTER_VERSION: u32 = 1;
 
-/// The version of a cluster that has never risen.
+/// The initial cluster version.
 pub(crate) const FIRST: u32 = 1;
 
-/// The highest version that this build supports.
+/// Returns the highest cluster version that this build supports.
 pub(crate) fn supported() -> u32 {
     CLUSTER_VERSION + u32::from(lab::ahead())
 }
 
-/// Oldest and newest protocol that this build speaks: its own and the one of the release before it.
+/// Returns the oldest and newest protocol that this build supports: the previous release's and its own.
 pub(crate) fn protocols() -> (u16, u16) {
     (PROTOCOL_MIN + lab::ahead().saturating_sub(1), PROTOCOL + lab::ahead())
 }
 
-/// The version that brought what an entry does.
+/// Returns the cluster version that introduced an entry's operation.
 pub(crate) fn since(body: &Body) -> u32 {
     match body {
-        // All commands there are came with the first; one that comes later says so here.
+        // All current commands belong to the first version; list later ones here.
         Body::Command(_) | Body::Tick | Body::Bound(_) | Body::Version(_) => FIRST,
         Body::Unknown(_) => CLUSTER_VERSION + 1,
     }
 }
 
-/// The version that the cluster should have next; `None`: the one it has. `members` is what each member supports, where
-/// that is known.
+/// Returns the next cluster version; `None` to keep the current one. `members` holds each member's supported version,
+/// if known.
 pub(crate) fn next(now: u32, members: &[Option<u32>]) -> Option<u32> {
     let all = members.iter().copied().collect::<Option<Vec<_>>>()?;
     let least = all.into_iter().min()?;
     (least > now).then_some(now + 1)
 }
 
-/// Whether two nodes can talk to each other: `peer`, by what it says of itself, and this one.
+/// Checks that this node and `peer` are compatible, according to their handshake messages.
 ///
 /// # Errors
-/// Why not, and what to do.
+/// The incompatibility and how to resolve it.
 pub(crate) fn check(peer: &Hello, own: &Hello) -> Result<(), Refusal> {
     let stranger = |why: String| Err(Refusal::Stranger(why));
     let ((oldest, newest), (from, to)) = (own.protocol, peer.protocol);

@@ -1,8 +1,8 @@
-//! Reading: what is alive in the maps, as of the moment the view was taken or later.
+//! Reads of the live objects in the maps, as of the moment the view was taken or later.
 //!
-//! A view holds no copy and no lock: each call looks at the state as it then stands, which is never older than
-//! the view. Dead things are left out, whether or not they have been dropped yet. Lists and counts are in
-//! `view/lists.rs`, what concerns the database in `view/stored.rs`.
+//! A view holds no copy and no lock: each call reads the current state, which is never older than the view. Expired and
+//! ended objects are omitted, whether or not they have been dropped yet. Lists and counts are in `view/lists.rs`, and
+//! database status is in `view/stored.rs`.
 
 mod lists;
 mod stored;
@@ -31,14 +31,14 @@ pub struct View {
     now: UnixMs,
 }
 
-/// What is known of a session.
+/// The result of a session lookup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// It is alive.
+    /// The session is live.
     Live(Arc<UserSession>),
-    /// There is none.
+    /// The session does not exist.
     Absent,
-    /// It is not in memory and may be in the database: nothing is known before a row is read.
+    /// The session is not in memory but may be in the database, so its row must be read.
     NotLoaded,
 }
 
@@ -55,18 +55,18 @@ impl View {
         Self { shared, now }
     }
 
-    /// The cluster's time when the view was taken: what `iat`, `exp` and every other comparison go by.
+    /// Returns the cluster's time when the view was taken, which is used for `iat`, `exp` and all other comparisons.
     pub fn now(&self) -> UnixMs {
         self.now
     }
 
-    /// The live session of a handle, with those of its clients that are alive. `None` too where only a row
-    /// would tell: see [`View::find`].
+    /// Returns a live session with its live clients. Also returns `None` if the session may be only in the database;
+    /// see [`View::find`].
     pub fn session(&self, sid: &str, kind: Kind) -> Option<Arc<UserSession>> {
         user_sessions::live(&self.shared.read(), Sid::parse(sid)?, kind, self.now).map(Arc::new)
     }
 
-    /// The live session of a handle, or whether there is certainly none.
+    /// Looks up a live session, distinguishing a certain absence from a session that is not loaded.
     pub fn find(&self, sid: &str, kind: Kind) -> Found {
         let Some(sid) = Sid::parse(sid) else { return Found::Absent };
         match user_sessions::find(&self.shared.read(), sid, kind, self.now) {
@@ -81,54 +81,55 @@ impl View {
         revocations::is_revoked(&self.shared.read(), realm, jti, self.now)
     }
 
-    /// Whether a login in progress of that user was finished before: its form is of the past.
+    /// Whether this user's login in progress was already completed, which makes its form stale.
     pub fn is_login_taken(&self, realm: &RealmId, user: &UserId, id: &str) -> bool {
         single_use::is_login_taken(&self.shared.read(), realm, user, id)
     }
 
-    /// Whether a login in progress whose first proof was given then has been ended, as by signing its user out everywhere.
+    /// Whether a login in progress whose first credential was verified at this time has been ended, for example by a
+    /// logout of all the user's sessions.
     pub fn is_proof_void(&self, realm: &RealmId, user: &UserId, proven: UnixMs) -> bool {
         user_sessions::is_proof_void(&self.shared.read(), realm, user, proven)
     }
 
-    /// Whether something that may be taken once was taken.
+    /// Whether a single-use value was consumed.
     pub fn is_taken(&self, key: &OnceKey) -> bool {
         single_use::is_key_taken(&self.shared.read(), key)
     }
 
-    /// A user's failures as they stand now; `None` where there is nothing to say.
+    /// Returns a user's current login failures, if any.
     pub fn failures(&self, realm: &RealmId, user: &UserId) -> Option<LoginFailures> {
         login_failures::current(&self.shared.read(), realm, user, self.now).map(|failures| failures.value)
     }
 
-    /// What a login in progress keeps.
+    /// Returns data stored for a login in progress.
     pub fn pending(&self, realm: &RealmId, id: &str, kind: PendingKind) -> Option<Vec<u8>> {
         pending::peek(&self.shared.read(), realm, id, kind, self.now).map(<[u8]>::to_vec)
     }
 
-    /// The request of a device, by its user code, as long as nobody has decided.
+    /// Returns the device authorization request for a user code while it is pending.
     pub fn device_request(&self, realm: &RealmId, user_code: &Hash) -> Option<DeviceRequest> {
         device_codes::request(&self.shared.read(), realm, user_code, self.now)
     }
 
-    /// What a device would hear if it polled; nothing is used up.
+    /// Returns the response that a device's poll would get, without consuming anything.
     pub fn device_answer(&self, slot: u16, device_code: &Hash, client: &ClientUuid) -> Polled {
         let decision = device_codes::poll(&self.shared.read(), slot, device_code, client);
         if let Outcome::Polled(polled) = decision.outcome { polled } else { Polled::Unknown }
     }
 
-    /// The pushed request that waits for that client; reading does not consume it.
+    /// Returns this client's pushed request without consuming it.
     pub fn pushed_request(&self, realm: &RealmId, handle: &str, client: &ClientUuid) -> Option<Vec<u8>> {
         let decision = pushed_requests::take(&self.shared.read(), realm, handle, client);
         if let Outcome::Kept(value) = decision.outcome { value } else { None }
     }
 
-    /// Who holds a job now.
+    /// Returns the current lease on a job.
     pub fn lease(&self, job: &str) -> Option<LeaseState> {
         leases::current(&self.shared.read(), job, self.now)
     }
 
-    /// Notices that are to be tried now, the oldest first, at most `max`.
+    /// Returns at most `max` logout notifications that are due, oldest first.
     pub fn notices_due(&self, max: usize) -> Vec<Notice> {
         outbox::due(&self.shared.read(), self.now).take(max).map(|entry| entry.notice.clone()).collect()
     }

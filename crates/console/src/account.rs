@@ -1,9 +1,9 @@
-//! The pages where people look after their own account.
+//! The account pages, where users manage their own account.
 //!
-//! Whoever is signed in on this browser sees them; everybody else is sent to sign in to the client
-//! `account-console` first and comes back here. The code that comes along is never redeemed: the identity
-//! cookie is what counts, and no token of the person ever reaches the page. Forms carry a token made from
-//! that cookie. What another session's handle is stays unsaid: a device is named by a digest.
+//! A user who is not signed in is redirected to sign in to the `account-console` client and then returns. The
+//! authorization code is never redeemed: the identity cookie authenticates the user, and no token ever reaches the
+//! page. Forms carry a CSRF token derived from that cookie. The ids of other sessions are not revealed; a device is
+//! identified by a digest.
 
 mod devices;
 mod door;
@@ -27,19 +27,19 @@ use keyraft_web::{Query, RequestOrigin, accept, page};
 pub(crate) use door::password_address;
 pub use pages::{Bar, Device, DevicesPage, Fact, ProfilePage, State as FactState, Tab, WelcomePage};
 
-/// The client whose roles say what a person may do with his own account.
+/// The client whose roles define a user's permissions on their own account.
 const ACCOUNT: &str = "account";
 
-/// What is answered while that client is disabled.
+/// The error message while that client is disabled.
 const SWITCHED_OFF: &str = "account management not enabled";
 
-/// The path of the devices below the account's.
+/// The path of the devices page, relative to the account page.
 const DEVICES: &str = "/devices";
 
-/// A device that holds an offline token is signed in too, and for longest.
+/// The session kinds that count as signed in. Offline sessions are included, and last the longest.
 const ALL_KINDS: &[Kind] = &[Kind::Online, Kind::Offline];
 
-/// The routes below `/realms/{realm}/account`: pages for browsers, and the API for who asks for JSON.
+/// Returns the routes below `/realms/{realm}/account`: pages for browsers, and the REST API for JSON requests.
 pub fn router(oidc: Oidc) -> Router {
     let whole = || get(profile::show).fallback(ask_whole);
     Router::new()
@@ -50,7 +50,7 @@ pub fn router(oidc: Oidc) -> Router {
         .with_state(oidc)
 }
 
-/// A request for the account API as a whole.
+/// Handles a request for the root of the account API.
 #[expect(clippy::too_many_arguments, reason = "each is an extractor")]
 async fn ask_whole(
     oidc: State<Oidc>,
@@ -64,7 +64,7 @@ async fn ask_whole(
     ask(oidc, Path((realm, String::new())), target, query, origin, headers, body).await
 }
 
-/// A request for a part of it.
+/// Handles a request for a sub-resource of the account API.
 #[expect(clippy::too_many_arguments, reason = "each is an extractor")]
 async fn ask(
     State(oidc): State<Oidc>,
@@ -75,7 +75,7 @@ async fn ask(
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
-    // Applications link to pages of Keycloak's console; those lead to the nearest of ours.
+    // Applications link to pages of Keycloak's account console; redirect those to the closest page here.
     let is_link =
         method == Method::GET && accept::names_html(&headers) && !headers.contains_key(header::AUTHORIZATION);
     if is_link && let Ok(Some(realm)) = oidc.core.realm(&realm).await {

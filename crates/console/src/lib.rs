@@ -1,8 +1,8 @@
-//! The pages for administrators and for account holders.
+//! The account pages, the account REST API and the welcome page.
 //!
-//! Pages come from the server and work without script; every one of them does what it does through the same
-//! functions of `core` as the admin API. This room keeps no token of anybody: who is signed in is what the
-//! identity cookie says and the session maps confirm, at every request.
+//! Pages are rendered on the server and work without JavaScript. They call the same `core` functions as the admin API.
+//! This crate stores no tokens: on every request, the identity cookie identifies the user and the session maps confirm
+//! it.
 
 pub mod account;
 pub mod welcome;

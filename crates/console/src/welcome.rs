@@ -1,7 +1,7 @@
-//! The ways in that name no realm.
+//! The entry points whose path has no realm.
 //!
-//! `/` is in production the way to the account pages, in development a page that says what runs here.
-//! `/.well-known/change-password` is where password managers send a person whose password is weak or known.
+//! `/` redirects to the account pages in production and describes the server in development. Password managers send
+//! users with a weak or leaked password to `/.well-known/change-password`.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ struct Welcome {
     is_development: bool,
 }
 
-/// The routes.
+/// Returns the routes.
 pub fn router(core: Core, is_development: bool) -> Router {
     Router::new()
         .route("/", get(show))
@@ -43,7 +43,7 @@ async fn show(
         Ok(Some(realm)) => realm,
         Ok(None) => return failure::no_page(&headers, Some(id), "Realm does not exist"),
         Err(error) => {
-            tracing::error!(%error, "the first page was not served");
+            tracing::error!(%error, "failed to serve the welcome page");
             return failure::internal(&headers, Some(id));
         }
     };
@@ -57,8 +57,8 @@ async fn show(
     Page::new(&WelcomePage { t: &t, frame: &frame, issuer: &issuer, account: &account }, &t).into_response()
 }
 
-/// <https://w3c.github.io/webappsec-change-password-url/>. Where it cannot be told whose password is meant there is no such
-/// address, and password managers do without.
+/// Implements <https://w3c.github.io/webappsec-change-password-url/>. Returns 404 if the realm is ambiguous, which
+/// password managers tolerate.
 async fn change_password(
     State(welcome): State<Welcome>,
     origin: RequestOrigin,
@@ -71,13 +71,13 @@ async fn change_password(
         }
         Ok(None) => failure::no_page(&headers, Some(id), "Realm does not exist"),
         Err(error) => {
-            tracing::error!(%error, "the way to a new password was not found");
+            tracing::error!(%error, "failed to resolve the change-password URL");
             failure::internal(&headers, Some(id))
         }
     }
 }
 
-/// The realm in which people are: the only one beside `master`, or that one where there is no other.
+/// Returns the only realm other than `master`, or `master` if there is no other.
 async fn only_realm(core: &Core) -> Result<Option<Arc<RealmView>>, Error> {
     let mut names = core.list_realm_names().await?;
     names.retain(|name| name != MASTER);

@@ -1,9 +1,9 @@
-//! Links that are mailed: what they let somebody do, for how long, and that each works once.
+//! Action tokens: the signed, expiring, single-use tokens in emailed links.
 //!
-//! A link is a token of its own kind, signed with the realm's HMAC key, in Keycloak's shape. It is bound to the
-//! address that it was sent to and names the login that asked for it (`asid`), so that the browser that asked
-//! simply goes on and any other one is asked first. Each is taken once, by its `nonce`, when something is done
-//! with it: looking at it, as mail scanners do, takes nothing. An invitation's link is taken with the invitation's row.
+//! A token has Keycloak's claims and is signed with the realm's HMAC key. It is bound to the email address that it was
+//! sent to and names the authentication session that requested it (`asid`), so the requesting browser continues
+//! directly and any other must confirm first. Its `nonce` is consumed when the action is performed, not when the link
+//! is opened, because mail scanners open links. An invitation's token is consumed with the invitation's row.
 //!
 //! A link that can set a password is also bound to the password that the user had when it was issued (`pwv`). All of a
 //! user's outstanding reset links share one `nonce`, so using any of them spends the others.
@@ -19,22 +19,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Core, Error, RealmView, sessions::predates_epoch};
 
-/// How much longer than its link the marker stays that it was used.
+/// Time for which the single-use marker outlives its token.
 const OUTLIVES_SECS: i64 = 86_400;
 
 /// The most shared nonces that are tried for one password. After that, each reset link keeps its random one.
 const MAX_SHARED_NONCES: u32 = 100;
 
-/// What a link is for.
+/// The type of an action token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// Whoever forgot his password asked for it.
+    /// A password reset that the user requested.
     ResetCredentials,
-    /// The address is confirmed by it.
+    /// Verification of the email address.
     VerifyEmail,
-    /// An administrator asks for actions.
+    /// Required actions that an administrator requested.
     ExecuteActions,
-    /// An administrator asks somebody to become a member of an organization.
+    /// An invitation to an organization.
     JoinOrganization,
 }
 
@@ -42,7 +42,7 @@ impl Purpose {
     const ALL: [Self; 4] =
         [Self::ResetCredentials, Self::VerifyEmail, Self::ExecuteActions, Self::JoinOrganization];
 
-    /// Keycloak's name: the token's `typ`, and the end of the realm attribute with its lifespan.
+    /// Returns Keycloak's name: the token's `typ`, and the suffix of the realm attribute that sets its lifespan.
     pub fn name(self) -> &'static str {
         match self {
             Self::ResetCredentials => "reset-credentials",
@@ -56,7 +56,7 @@ impl Purpose {
         Self::ALL.into_iter().find(|purpose| purpose.name() == name)
     }
 
-    /// How long a link of a user's own asking works: the realm's setting for this purpose, else for all.
+    /// Returns the lifespan of a user-initiated token: the realm's setting for this type, or else its general one.
     pub fn lifespan(self, realm: &Realm) -> DurationMs {
         let own = realm.attribute(&format!("{USER_ACTION_TOKEN_LIFESPAN_PREFIX}{}", self.name()));
         let secs = own.and_then(|secs| secs.parse().ok()).filter(|secs| *secs > 0);
@@ -64,44 +64,44 @@ impl Purpose {
     }
 }
 
-/// The claims of a link, in Keycloak's order.
+/// The claims of an action token, in Keycloak's order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActionToken {
-    /// Unix seconds when it is void.
+    /// The expiry time in Unix seconds.
     pub exp: i64,
-    /// Unix seconds when it was made.
+    /// The issue time in Unix seconds.
     pub iat: i64,
-    /// Its id; of an invitation's link the invitation's.
+    /// The token's id; for an invitation, the invitation's id.
     pub jti: String,
     /// The realm's issuer.
     pub iss: String,
-    /// The realm's issuer: nobody else takes it.
+    /// The realm's issuer, which is the only party that accepts the token.
     pub aud: String,
-    /// The user's id; empty where somebody is invited who has no account.
+    /// The user's id; empty if the invitee has no account.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub sub: String,
     /// [`Purpose::name`].
     pub typ: String,
-    /// The `client_id` that the way leads back to.
+    /// The `client_id` of the client to return to.
     pub azp: String,
-    /// What is taken once; a link that was confirmed shares it with the one that was mailed.
+    /// The single-use value. A confirmed token shares it with the emailed one.
     pub nonce: String,
-    /// The login in progress that goes on with it.
+    /// The authentication session that the token continues.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub asid: Option<String>,
-    /// The address that it was sent to.
+    /// The email address that the token was sent to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub eml: Option<String>,
-    /// The login in progress that asked, in a link that another browser confirmed.
+    /// The authentication session that requested the token, if another browser confirmed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oasid: Option<String>,
-    /// Actions that an administrator asks for.
+    /// The required actions that an administrator requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rqac: Option<Vec<String>>,
-    /// Where the way leads in the end.
+    /// The final redirect URI.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reduri: Option<String>,
-    /// The organization that somebody is invited to.
+    /// The organization of an invitation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub org_id: Option<OrganizationId>,
     /// The version of the password that the link may replace; set by [`ActionToken::sign`]. Keycloak has no such claim.
@@ -109,17 +109,17 @@ pub struct ActionToken {
     pub pwv: Option<String>,
 }
 
-/// Why a link does nothing.
+/// The reason why an action token is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unusable {
-    /// Not ours, of another realm, or changed.
+    /// Forged, modified or issued by another realm.
     Invalid,
-    /// It was good.
+    /// Authentic but expired.
     Expired(Box<ActionToken>),
 }
 
 impl ActionToken {
-    /// A link for a user, of the realm that `issuer` names.
+    /// Creates a token for a user of the realm with this `issuer`.
     pub fn new(
         purpose: Purpose,
         issuer: &str,
@@ -148,7 +148,7 @@ impl ActionToken {
         }
     }
 
-    /// The link of an invitation, for a user or for somebody who will be one; it leads to `redirect_uri` in the end.
+    /// Creates the token of an invitation for an existing or future user, with `redirect_uri` as its final destination.
     pub fn invitation(
         issuer: &str,
         invitation: &Invitation,
@@ -167,15 +167,16 @@ impl ActionToken {
         }
     }
 
-    /// What it is for.
+    /// Returns the token's type.
     ///
     /// # Panics
-    /// Never: [`ActionToken::read`] lets no other name in.
+    /// Never: [`ActionToken::read`] rejects unknown types.
     pub fn purpose(&self) -> Purpose {
-        Purpose::parse(&self.typ).expect("only known names are made or read")
+        Purpose::parse(&self.typ).expect("only known token types are created or read")
     }
 
-    /// The text of the link's `key`. A link that can set a password is bound to the user's current one.
+    /// Signs the token for the link's `key` parameter. A token that can set a password is bound to the user's current
+    /// one.
     ///
     /// That may read the database, so sign a reset link after the response, whose timing must not reveal the account.
     ///
@@ -213,7 +214,7 @@ impl ActionToken {
         }
     }
 
-    /// Reads a link's `key`: signed by this realm, for this realm, of a known purpose, and not too old.
+    /// Verifies a link's `key`: its signature, issuer, audience, type and expiry.
     ///
     /// # Errors
     /// [`Unusable`].
@@ -221,7 +222,7 @@ impl ActionToken {
         let keys = realm.keys.verifying(Algorithm::HS512);
         let verified = jose::verify(keys, &[Algorithm::HS512], key).map_err(|_| Unusable::Invalid)?;
         let token: Self = verified.into_claims().map_err(|_| Unusable::Invalid)?;
-        // The kind decides before anything else: an identity cookie is signed with the same key.
+        // Check the type first to prevent token confusion: identity cookies are signed with the same key.
         let is_ours = Purpose::parse(&token.typ).is_some() && token.iss == issuer && token.aud == issuer;
         if !is_ours {
             return Err(Unusable::Invalid);
@@ -229,7 +230,7 @@ impl ActionToken {
         if now.secs() >= token.exp { Err(Unusable::Expired(Box::new(token))) } else { Ok(token) }
     }
 
-    /// What is taken when it is used.
+    /// Returns the ticket that is consumed when the token is used.
     pub fn ticket(&self) -> Ticket {
         Ticket { id: digest::sha256(format!("{}|{}", self.typ, self.nonce).as_bytes()), exp: self.exp }
     }
@@ -254,11 +255,11 @@ fn shared_nonce(user: &UserId, version: &str, number: u32) -> String {
     [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..32]].join("-")
 }
 
-/// What of a link is taken once. Small, so that a login in progress can carry it.
+/// The single-use part of an action token, small enough to be carried in an authentication session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ticket {
     id: [u8; 32],
-    /// Unix seconds when the link is void.
+    /// The token's expiry time in Unix seconds.
     exp: i64,
 }
 
@@ -275,7 +276,7 @@ impl Core {
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn is_link_spent(&self, realm: &RealmView, token: &ActionToken) -> Result<bool, Error> {
-        // The database knows whether an invitation was used.
+        // The use of an invitation is recorded in the database.
         if token.purpose() == Purpose::JoinOrganization {
             return Ok(false);
         }
@@ -288,7 +289,7 @@ impl Core {
         Ok(token.sets_password() && token.is_superseded(&self.credentials(&realm.realm.id, &user).await?))
     }
 
-    /// Uses a user's link up; says whether this was the first time.
+    /// Consumes a user's action token. Returns `true` if this is its first use.
     ///
     /// `opened` is when [`Core::is_link_spent`] accepted the link. If the Raft log was lost since, the link is refused.
     ///
@@ -302,7 +303,7 @@ impl Core {
         opened: UnixMs,
     ) -> Result<bool, Error> {
         let now = self.sessions.view().await?.now();
-        // A page that a link led to outlives it: the marker has to outlive the page (a day at the most).
+        // A page opened from the link can outlive the token by up to a day, and the marker must outlive the page.
         let left = ticket.exp.saturating_sub(now.secs()).max(0).saturating_add(OUTLIVES_SECS);
         self.sessions.take_issued(ticket.once(realm, user), opened, DurationMs::from_secs(left)).await
     }

@@ -1,8 +1,8 @@
-//! Attempts at a user's secrets, counted before they are looked at (Keycloak's brute force detection).
+//! Brute-force detection: counts each login attempt before its credential is checked.
 //!
-//! Verifying takes milliseconds, and a counter that is raised afterwards lets everyone through who came in
-//! between (CVE-2024-4629). So an attempt is reserved first; with no attempt left, later ones wait for
-//! those in flight. Realms without the protection reserve nothing, and a name that nobody has only takes the time.
+//! Verification takes milliseconds, so counting afterwards would admit all parallel attempts (CVE-2024-4629). An
+//! attempt is therefore reserved first; if none is left, later ones wait for those in flight. Realms without
+//! brute-force detection reserve nothing, and an unknown username only spends the same time.
 
 use std::time::Duration;
 
@@ -16,14 +16,14 @@ use tokio::time::Instant;
 
 use crate::{Error, sessions::Sessions};
 
-/// How long an attempt waits for those in flight before it is turned away (503).
+/// The longest that an attempt waits for those in flight before it is rejected with 503.
 const MAX_WAIT: Duration = Duration::from_secs(10);
-/// How soon it asks again at first; each time it waits longer, so that a crowd does not fill the log.
+/// The first retry delay. It grows with each retry, so that many waiting attempts do not flood the Raft log.
 const ASK_AGAIN: Duration = Duration::from_millis(20);
-/// The longest that it waits before it asks again.
+/// The longest retry delay.
 const ASK_AGAIN_AT_LAST: Duration = Duration::from_millis(200);
 
-/// An attempt that may be made: settle it.
+/// A reserved attempt, which must be settled.
 #[derive(Debug)]
 #[must_use = "an attempt that is not settled counts as failed"]
 pub struct Reservation(Whose);
@@ -34,23 +34,24 @@ enum Whose {
     Somebodys { realm: RealmId, user: UserId, attempt: u64, policy: AttemptPolicy },
 }
 
-/// An attempt that was right, of which the log does not know yet; the default is none.
+/// A successful attempt that is not yet recorded in the Raft log. The default value holds no attempt.
 ///
-/// The command that starts the session settles it ([`Sessions::sign_in`]). A request that does not come so far settles it
-/// before it answers, and before it makes another attempt, which might have to wait for this one. A one-time code has
-/// proven nothing until either has succeeded.
+/// The command that starts the session settles it ([`Sessions::sign_in`]). A request that does not get that far settles
+/// it before it responds, and before it makes another attempt, which might have to wait for this one. An OTP counts as
+/// verified only once either has succeeded.
 #[derive(Debug, Default)]
-#[must_use = "an attempt that is not settled counts as failed, and its one-time code is not used up"]
+#[must_use = "an attempt that is not settled counts as failed, and its OTP is not consumed"]
 pub struct RightAttempt {
     pub(crate) reservation: Option<Reservation>,
     pub(crate) step: Option<Box<OtpStep>>,
 }
 
-/// The time step of a one-time code, and how long that code could be accepted.
+/// The time step of an OTP, and how long that OTP could be accepted.
 pub(crate) type OtpStep = (OnceKey, DurationMs);
 
 impl RightAttempt {
-    /// Settles it, unless that was done. Earlier failures stay: a password alone must not wipe out wrong one-time codes.
+    /// Settles the attempt if it is still pending. Earlier failures are kept: a password alone must not reset OTP
+    /// failures.
     ///
     /// # Errors
     /// [`Error::CodeUsed`]; as [`settle`].
@@ -58,7 +59,7 @@ impl RightAttempt {
         if self.reservation.is_none() && self.step.is_none() {
             return Ok(());
         }
-        // Boxed: every page comes by here, and few have anything to settle.
+        // Boxed, because every login page calls this and few have anything to settle.
         Box::pin(std::mem::take(self).write(sessions)).await
     }
 
@@ -75,7 +76,7 @@ impl RightAttempt {
         taken
     }
 
-    /// The command that uses its one-time code up, and settles it if it was reserved.
+    /// Returns the command that consumes the OTP and settles the attempt if it was reserved.
     fn take_step(&self) -> Option<Command> {
         let (key, lifespan) = self.step.as_deref()?.clone();
         let Some(Reservation(Whose::Somebodys { user, attempt, policy, .. })) = &self.reservation else {
@@ -85,7 +86,7 @@ impl RightAttempt {
         Some(Command::TakeStep(Box::new(TakeStep { key, lifespan, then })))
     }
 
-    /// The command that settles it with the session that it has earned.
+    /// Returns the command that settles the attempt and starts the session.
     pub(crate) fn sign_in(&self, realm: &Realm, session: SessionStep) -> Command {
         let attempt = match self.reservation {
             Some(Reservation(Whose::Somebodys { attempt, .. })) => Some(attempt),
@@ -96,7 +97,8 @@ impl RightAttempt {
         Command::TakeStep(Box::new(TakeStep { key, lifespan, then: AfterStep::SignIn(Box::new(sign_in)) }))
     }
 
-    /// Admits the same user's next secret of this request. A right password has used no attempt up, so it hands its own on.
+    /// Admits the same user's next credential in this request. A correct password used up no attempt, so its
+    /// reservation is reused.
     pub(crate) async fn go_on(
         mut self,
         sessions: &Sessions,
@@ -111,16 +113,16 @@ impl RightAttempt {
     }
 }
 
-/// Whether a secret may be looked at.
+/// Whether a credential may be checked.
 #[derive(Debug)]
 pub enum Admission {
-    /// Yes. `None` where the realm does not count.
+    /// It may be checked. The reservation is `None` if the realm has no brute-force detection.
     Allowed(Option<Reservation>),
     /// The user is locked out.
     Locked,
 }
 
-/// The realm's settings as the counter needs them; `None` where it does not count.
+/// Returns the realm's brute-force settings, or `None` if detection is off.
 pub fn policy(realm: &Realm) -> Option<AttemptPolicy> {
     let count = |number: i64| u32::try_from(number.max(0)).unwrap_or(u32::MAX);
     realm.brute_force_protected.then(|| AttemptPolicy {
@@ -137,8 +139,8 @@ pub fn policy(realm: &Realm) -> Option<AttemptPolicy> {
     })
 }
 
-/// Reserves one attempt at a user's secret; waits while all that are left are in flight. For `None`, a name that nobody
-/// has, it takes as long and writes nothing.
+/// Reserves one attempt for a user, and waits while all remaining ones are in flight. For `None`, an unknown username,
+/// it takes equally long and writes nothing.
 ///
 /// # Errors
 /// [`Error::Busy`] after ten seconds of waiting; [`Error::Unavailable`].
@@ -161,7 +163,7 @@ pub async fn reserve(sessions: &Sessions, realm: &Realm, user: Option<&UserId>) 
                 return Ok(Admission::Allowed(Some(Reservation(whose))));
             }
             Outcome::Attempt(Attempt::Locked { .. }) => {
-                // There is nothing to settle, which must not show either.
+                // There is nothing to settle, and timing must not reveal that either.
                 take_time(sessions).await?;
                 return Ok(Admission::Locked);
             }
@@ -170,15 +172,15 @@ pub async fn reserve(sessions: &Sessions, realm: &Realm, user: Option<&UserId>) 
                 pause = (pause * 3 / 2).min(ASK_AGAIN_AT_LAST);
             }
             Outcome::Attempt(Attempt::Wait) => return Err(Error::Busy),
-            _ => return Err(Error::Internal("an attempt was answered with something else".into())),
+            _ => return Err(Error::Internal("unexpected outcome of reserving a login attempt".into())),
         }
     }
 }
 
-/// Says how an attempt ended, and hears what that led to.
+/// Records the outcome of an attempt and returns its consequence.
 ///
 /// # Errors
-/// [`Error::Unavailable`]: the attempt then counts as failed by itself.
+/// [`Error::Unavailable`]; the attempt then counts as failed automatically.
 pub async fn settle(
     sessions: &Sessions,
     reservation: Option<Reservation>,
@@ -199,11 +201,11 @@ pub async fn settle(
         Command::SettleAttempt { realm, user, attempt, outcome, policy, ip_address: ip_address.to_owned() };
     match timed(sessions, command).await? {
         Outcome::Settled(lockout) => Ok(lockout),
-        _ => Err(Error::Internal("a settled attempt was answered with something else".into())),
+        _ => Err(Error::Internal("unexpected outcome of settling a login attempt".into())),
     }
 }
 
-/// Forgets the failures of a user, or of everyone in a realm.
+/// Clears the login failures of one user, or of all users of a realm.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -212,18 +214,18 @@ pub(crate) async fn clear(sessions: &Sessions, realm: &RealmId, user: Option<&Us
     sessions.write(command).await.map(|_| ())
 }
 
-/// Runs a command and notes how long it took.
+/// Runs a command and records its duration.
 async fn timed(sessions: &Sessions, command: Command) -> Result<Outcome, Error> {
     let begun = Instant::now();
     let outcome = sessions.write(command).await?;
-    sessions.pace.note(begun.elapsed());
+    sessions.timing.note(begun.elapsed());
     Ok(outcome)
 }
 
-/// Lasts as long as a command, and is none.
+/// Waits as long as a command takes, without counting an attempt.
 async fn take_time(sessions: &Sessions) -> Result<(), Error> {
     let of_nobody = Command::ClearFailures { realm: RealmId::default(), user: Some(UserId::default()) };
-    sessions.pace.spend(async { timed(sessions, of_nobody).await.map(|_| ()) }).await
+    sessions.timing.spend(async { timed(sessions, of_nobody).await.map(|_| ()) }).await
 }
 
 #[cfg(test)]
@@ -238,18 +240,18 @@ mod tests {
         let sessions = Sessions::new(Cluster::open(Settings::new(&folder)).await.expect("opens"));
         let realm = Realm { id: "shop".into(), brute_force_protected: true, ..Realm::default() };
         let command = Duration::from_millis(150);
-        (0..100).for_each(|_| sessions.pace.note(command));
+        (0..100).for_each(|_| sessions.timing.note(command));
 
         let begun = Instant::now();
         let Ok(Admission::Allowed(Some(attempt))) = reserve(&sessions, &realm, None).await else {
-            panic!("somebody who is not there is never locked out")
+            panic!("an unknown user is never locked out")
         };
         let wrong = AttemptOutcome::Failure { secondary: false };
         let lockout = settle(&sessions, Some(attempt), wrong, "192.0.2.7").await.expect("is settled");
         let lasted = begun.elapsed();
 
         assert_eq!(lockout, Lockout::None);
-        // Less what the first wait lasted too long.
+        // Allow for the overshoot of the first wait.
         assert!(lasted >= (2 * command).saturating_sub(Duration::from_millis(1)), "{lasted:?}");
         let plain = Realm { brute_force_protected: false, ..realm };
         assert!(matches!(reserve(&sessions, &plain, None).await, Ok(Admission::Allowed(None))));

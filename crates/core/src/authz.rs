@@ -1,6 +1,6 @@
-//! Which roles a user holds, and which of them a client's token may carry.
+//! Computes a user's effective roles, and which of them a client's token may carry.
 //!
-//! Pure: everything that is asked for comes in as views of the realm, the client and the user.
+//! These are pure functions of the realm, client and user views.
 
 use std::collections::HashSet;
 
@@ -8,7 +8,7 @@ use keyraft_model::{ClientScope, Role, RoleId};
 
 use crate::{ClientView, RealmView, UserRecord};
 
-/// Every role that a user holds: his own, his groups' (ancestors included), and what those include.
+/// Returns a user's effective roles: direct roles, roles of groups and their ancestors, and all their composites.
 pub fn held_roles<'a>(realm: &'a RealmView, user: &'a UserRecord) -> Vec<&'a Role> {
     let of_groups = user
         .groups
@@ -18,10 +18,10 @@ pub fn held_roles<'a>(realm: &'a RealmView, user: &'a UserRecord) -> Vec<&'a Rol
     realm.roles.effective(user.roles.iter().chain(of_groups))
 }
 
-/// The roles of a user that a token for `client` with these client scopes may carry.
+/// Returns the user's roles that a token for `client` with these client scopes may carry.
 ///
-/// With `fullScopeAllowed` all of them; else those that the client, its own roles or the scopes name
-/// (Keycloak, "Client scope: role scope mappings").
+/// With `fullScopeAllowed` these are all of them; otherwise those in the scope mappings of the client or the scopes,
+/// and the client's own roles (Keycloak, "Client scope: role scope mappings").
 pub fn granted_roles<'a>(
     realm: &'a RealmView,
     client: &'a ClientView,
@@ -39,7 +39,7 @@ pub fn granted_roles<'a>(
     held.into_iter().filter(|role| allowed.contains(&role.id)).collect()
 }
 
-/// Whether a user may be granted a client scope: one that names roles is for holders of one of them.
+/// Whether a user may be granted a client scope. A scope with role mappings requires one of those roles.
 pub fn may_have_scope(realm: &RealmView, user: &UserRecord, scope: &ClientScope) -> bool {
     if scope.scope_mappings.is_empty() {
         return true;

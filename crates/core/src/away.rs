@@ -16,7 +16,7 @@ use crate::{
 /// The time after which a read is answered from the cache if possible.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(1_500);
 
-/// The result of `read`, or that of `cached` if the database is unavailable or takes more than 1.5 s.
+/// Returns the result of `read`, or that of `cached` if the database is unavailable or takes more than 1.5 s.
 ///
 /// After a miss it waits for the database for as long as the store considers it alive.
 ///
@@ -50,13 +50,13 @@ pub(crate) async fn or_cached<T>(
     Err(Arc::try_unwrap(error).map_or_else(|shared| Error::Unavailable(Box::new(shared)), Error::from))
 }
 
-/// Whether an error says nothing about what was asked.
+/// Whether an error means that the database is unavailable, and so says nothing about the requested entity.
 pub(crate) fn is_away(error: &keyraft_store::Error) -> bool {
     matches!(error, keyraft_store::Error::Unavailable { .. })
 }
 
 impl Core {
-    /// The realm of that name, by what was read before.
+    /// Returns a realm by name from this node's or a peer's disk cache.
     pub(crate) async fn copied_realm(&self, name: &str) -> Option<Arc<RealmView>> {
         let reading = self.caches.reading();
         let copy: Copy<RealmParts> = self
@@ -71,7 +71,7 @@ impl Core {
         Some(view)
     }
 
-    /// The realm of that id from the disk cache.
+    /// Returns a realm by id from the disk cache.
     pub(crate) async fn copied_realm_by_id(&self, id: &RealmId) -> Option<Arc<RealmView>> {
         let name: Copy<String> = self
             .copy(&Key::RealmId(id.as_str()), |copy, ledger| {
@@ -81,7 +81,7 @@ impl Core {
         self.copied_realm(&name.doc).await.filter(|view| view.realm.id == *id)
     }
 
-    /// A client by `client_id` or row, by what was read before.
+    /// Returns a client by `client_id` or id from the disk cache.
     pub(crate) async fn copied_client(&self, realm: &RealmId, key: Key<'_>) -> Option<Arc<ClientView>> {
         let reading = self.caches.reading();
         let copy = self
@@ -96,7 +96,7 @@ impl Core {
         Some(view)
     }
 
-    /// A user, by what was read before.
+    /// Returns a user from the disk cache.
     pub(crate) async fn copied_user(&self, realm: &RealmId, id: &UserId) -> Option<Arc<UserRecord>> {
         let reading = self.caches.reading();
         let copy = self
@@ -110,7 +110,7 @@ impl Core {
         Some(user)
     }
 
-    /// Whom a name meant when it was asked for last, if it still fits him.
+    /// Returns the user that a username or email address last resolved to, if it still matches that user.
     pub(crate) async fn remembered_user(&self, realm: &RealmView, typed: &str) -> Option<Arc<UserRecord>> {
         let of = &realm.realm.id;
         let id = self.caches.people.named(of, typed.to_owned())?;
@@ -134,8 +134,8 @@ impl Core {
         Some(copy.doc.into())
     }
 
-    /// A copy that `is_right`: this node's own, or else a peer's.
-    async fn copy<T: serde::de::DeserializeOwned>(
+    /// Returns a disk cache entry that passes `is_valid`: this node's own, or else a peer's.
+    async fn disk_cache_entry<T: serde::de::DeserializeOwned>(
         &self,
         key: &Key<'_>,
         is_right: impl Fn(&Copy<T>, &dyn crate::cache::ledger::Ledger) -> bool,

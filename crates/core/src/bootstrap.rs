@@ -1,6 +1,7 @@
-//! The first start: the realm `master`, and somebody who may govern it.
+//! Creates the `master` realm and its bootstrap administrator on the first start.
 //!
-//! The first administrator is temporary, as in Keycloak: marked `is_temporary_admin`, to be replaced by real ones.
+//! As in Keycloak, the bootstrap administrator is marked `is_temporary_admin` and should be replaced by a permanent
+//! one.
 
 use keyraft_crypto::{Secret, password::Hasher, random};
 use keyraft_model::{Client, RoleId, ScopeId, UnixMs, User, client_attribute, text::lower, user_attribute};
@@ -11,31 +12,31 @@ use keyraft_store::{
 use crate::{
     Error,
     contents::{self, MASTER},
-    image::{ClientImage, RealmImage, UserImage},
+    realm_data::{ClientImage, RealmImage, UserImage},
     import::{self, Batch, Progress},
 };
 
-/// Who may govern a server on which nobody may yet. Nothing is made of what has no secret.
+/// The bootstrap admin user and admin client. Each is created only if its secret is set.
 #[derive(Clone, Debug, Default)]
 pub struct FirstAdmin {
-    /// User name of the administrator.
+    /// The admin user's username.
     pub username: String,
-    /// His password.
+    /// The admin user's password.
     pub password: Option<Secret>,
-    /// `client_id` of an administrating client.
+    /// The admin client's `client_id`.
     pub client_id: String,
-    /// Its secret.
+    /// The admin client's secret.
     pub client_secret: Option<Secret>,
 }
 
 impl FirstAdmin {
-    /// Whether nothing is made of it.
+    /// Whether neither a user nor a client would be created.
     pub fn is_nobody(&self) -> bool {
         self.password.is_none() && self.client_secret.is_none()
     }
 }
 
-/// Makes the realm `master` with its first administrator where it is not there. Says whether it made it.
+/// Creates the `master` realm with the bootstrap administrator unless it exists. Returns whether it was created.
 ///
 /// # Errors
 /// [`Error::Busy`]; [`Error::Unavailable`].
@@ -47,7 +48,7 @@ pub async fn run(store: &Db, hasher: &Hasher, first: &FirstAdmin, now: UnixMs) -
     let result = store.write(async |tx| image.insert(&tx, &Progress::default()).await).await;
     match result {
         Ok(()) => Ok(true),
-        // Another node that started at the same moment was first.
+        // Another node that started at the same time created it first.
         Err(StoreError::Conflict { .. }) => Ok(false),
         Err(error) => Err(error.into()),
     }
@@ -74,7 +75,7 @@ pub async fn ensure_master(
     Ok(())
 }
 
-/// A fresh `master` with its first administrator, not yet written.
+/// Builds a new `master` realm with the bootstrap administrator, without storing it.
 async fn fresh_master(hasher: &Hasher, first: &FirstAdmin, now: UnixMs) -> Result<RealmImage, Error> {
     let (mut image, _) = import::image(hasher, contents::master(), now, &Progress::default()).await?;
     add_first(&mut image, hasher, first, now).await?;
@@ -82,15 +83,15 @@ async fn fresh_master(hasher: &Hasher, first: &FirstAdmin, now: UnixMs) -> Resul
     Ok(image)
 }
 
-/// Gives an imported `master` without people its first administrator, as Keycloak does. Says whether it is his to
-/// govern.
+/// Adds the bootstrap administrator to an imported `master` that has no users, as Keycloak does. Returns whether it was
+/// added.
 async fn adopt(
     master: &mut RealmImage,
     hasher: &Hasher,
     first: &FirstAdmin,
     now: UnixMs,
 ) -> Result<bool, Error> {
-    // A setting left over from the first day must not open a door into a realm that has its own people.
+    // A leftover bootstrap setting must not add an administrator to a realm that has its own users.
     if master.users.iter().any(|entry| entry.user.service_account_client.is_none()) {
         return Ok(false);
     }
@@ -120,8 +121,8 @@ async fn add_first(
     Ok(())
 }
 
-/// Adds an administrator to a `master` that is there, for who has lost every other one. A disabled `master` is enabled,
-/// because the new administrator could not sign in otherwise.
+/// Adds an administrator to the existing `master` realm to recover access. A disabled `master` is enabled, because the
+/// new administrator could not sign in otherwise.
 ///
 /// # Errors
 /// [`Error::NotFound`] without `master`; [`Error::Conflict`] when the name is taken; [`Error::Busy`];
@@ -237,7 +238,7 @@ fn client(master: &RealmParts, client_id: &str, secret: &Secret) -> Client {
     client
 }
 
-/// In `master`, authority over itself is the client `master-realm`.
+/// Sets the client `master-realm` as the management client of `master` itself.
 fn link_itself(image: &mut RealmImage) {
     let own = image.clients.iter().find(|entry| entry.client.client_id == "master-realm");
     if let Some(own) = own {

@@ -1,7 +1,7 @@
-//! Identity providers of a realm as data: instances and mappers, kept and given back. No login goes through one yet.
+//! Stores a realm's identity providers and their mappers. Login through an identity provider is not supported yet.
 //!
-//! A mapper that gives a role or a group gives it to whoever comes in that way: it may name only what its maker may
-//! give.
+//! A mapper grants its role or group to every user who logs in through the provider, so it may name only what its
+//! creator may grant.
 
 mod check;
 pub mod discovery;
@@ -36,7 +36,7 @@ const PATH: &str = "identity-provider/instances";
 /// The fields of a representation that are derived or obsolete.
 const NOT_STORED: [&str; 3] = ["types", "updateProfileFirstLogin", "updateProfileFirstLoginMode"];
 
-/// Members of a configuration that say to whom a client's secret is sent.
+/// Configuration keys that determine where the client secret is sent.
 const RECEIVERS: [&str; 5] = ["tokenUrl", "tokenIntrospectionUrl", "userInfoUrl", "baseUrl", "apiUrl"];
 
 /// A realm's identity providers, sorted by alias.
@@ -310,7 +310,8 @@ impl Core {
     pub async fn delete_broker(&self, actor: &Actor, view: &RealmView, alias: &str) -> Result<(), Error> {
         actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
         find(&view.realm, alias).ok_or(Error::NotFound("identity provider"))?;
-        // Links go first: after a failure, none may be left for a later provider with the same alias.
+        // Delete federated identities first: after a failure, none may be left for a later provider with the same
+        // alias.
         self.unlink_all(view, alias).await?;
         self.change_realm(&audit(actor, view, Operation::Delete, alias), view, |realm| {
             realm.identity_providers_mut().remove(|broker| broker.alias == alias);
@@ -318,7 +319,7 @@ impl Core {
             Ok(())
         })
         .await?;
-        // Those that were added in between.
+        // Delete those that were added in the meantime.
         self.unlink_all(view, alias).await
     }
 }

@@ -1,8 +1,8 @@
-//! Local copies of what the store holds: drop one and nobody notices.
+//! In-memory caches of database entities. Any entry can be dropped without changing behaviour.
 //!
-//! A copy is believed only while the log says nothing newer of its entity (`ledger`): that is asked at each read,
-//! so that a change is seen here from the moment at which this node applied it. This node's own commits drop copies
-//! at once, before the log has heard of them; a copy whose read began before such a commit is not admitted.
+//! An entry is used only if the Raft log has not invalidated it (`invalidations`). This is checked on each read, so a
+//! change is visible as soon as this node has applied it. This node's own commits drop entries immediately, before they
+//! are published; an entry whose read began before such a commit is not admitted.
 
 pub(crate) mod ledger;
 pub(crate) mod loads;
@@ -28,7 +28,7 @@ use self::{
 };
 use crate::{ClientView, Error, RealmView, UserRecord};
 
-/// Entries kept of each kind; a realm with all its roles is the largest of them.
+/// The capacity of each cache. A realm with all its roles is the largest kind of entry.
 const REALMS: usize = 1_000;
 const CLIENTS: usize = 10_000;
 const USERS: usize = 50_000;
@@ -51,7 +51,7 @@ pub struct Caches {
     hash_kinds: Cache<RealmId, (Instant, Arc<[HashParameters]>)>,
 }
 
-/// A copy with its word on how new it is.
+/// A cached value with its version stamp.
 #[derive(Debug)]
 struct Kept<T> {
     value: Arc<T>,
@@ -64,7 +64,7 @@ impl<T> Clone for Kept<T> {
     }
 }
 
-/// How the log and the caches stood when a read began.
+/// The positions of the Raft log and of local commits when a read began.
 #[derive(Clone, Copy, Debug)]
 pub struct Reading {
     commits: u64,
@@ -72,7 +72,7 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Of a copy that was read when the log had come that far.
+    /// Returns the start of the read that produced a disk cache entry at change number `as_of`.
     pub(crate) fn of_copy(self, as_of: u64) -> Self {
         Self { as_of, ..self }
     }
@@ -84,7 +84,7 @@ impl Reading {
 }
 
 impl Caches {
-    /// Empty ones, which believe that log.
+    /// Creates empty caches that `invalidations` invalidates.
     pub(crate) fn new(ledger: Arc<dyn Ledger>) -> Self {
         Self {
             ledger,
@@ -99,17 +99,17 @@ impl Caches {
         }
     }
 
-    /// Call before reading from the store what will be kept.
+    /// Marks the start of a database read. Call it before reading anything that will be cached.
     pub fn reading(&self) -> Reading {
         Reading { commits: self.commits.load(Ordering::SeqCst), as_of: self.ledger.seq() }
     }
 
-    /// The log that decides what is believed.
+    /// Returns the source of invalidations.
     pub(crate) fn ledger(&self) -> &dyn Ledger {
         self.ledger.as_ref()
     }
 
-    /// A number that is another one, on every node, once all of a realm is to be read anew.
+    /// Returns a number that changes, on every node, whenever the whole realm is invalidated.
     pub fn generation(&self, realm: &RealmId) -> u64 {
         self.ledger.of(Kind::Whole, realm, realm.as_str()).map_or(0, |changed| changed.seq)
     }
@@ -132,14 +132,14 @@ impl Caches {
         is_older(Kind::Whole, realm.as_str()) && is_older(kind, entity)
     }
 
-    /// The realm of that name.
+    /// Returns a realm by name.
     pub fn realm(&self, name: &str) -> Option<Arc<RealmView>> {
         let kept = self.realms.get(name)?;
         let id = &kept.value.realm.id;
         kept.stamp.is_current(self.ledger(), Kind::Realm, id, id.as_str()).then_some(kept.value)
     }
 
-    /// The realm of that row.
+    /// Returns a realm by id.
     pub fn realm_by_id(&self, id: &RealmId) -> Option<Arc<RealmView>> {
         self.realm(&self.names.get(id)?).filter(|view| view.realm.id == *id)
     }
@@ -149,7 +149,7 @@ impl Caches {
         self.names.get(id)
     }
 
-    /// Keeps a realm.
+    /// Caches a realm.
     pub fn keep_realm(&self, reading: Reading, view: &Arc<RealmView>) {
         let (name, stamp) = (&view.realm.realm, Stamp::new(view.ver, reading.as_of));
         self.realms.insert(name.clone(), Kept { value: Arc::clone(view), stamp: Arc::new(stamp) });
@@ -159,12 +159,12 @@ impl Caches {
         }
     }
 
-    /// The client of that `client_id`.
+    /// Returns a client by `client_id`.
     pub fn client(&self, realm: &RealmId, client_id: &str) -> Option<Arc<ClientView>> {
         self.believed(realm, self.clients.get(&(realm.clone(), client_id.to_owned()))?)
     }
 
-    /// The client of that row.
+    /// Returns a client by id.
     pub fn client_by_id(&self, realm: &RealmId, id: &ClientUuid) -> Option<Arc<ClientView>> {
         self.believed(realm, self.clients_by_id.get(&(realm.clone(), id.clone()))?)
     }
@@ -174,7 +174,7 @@ impl Caches {
         kept.stamp.is_current(self.ledger(), Kind::Client, realm, id).then_some(kept.value)
     }
 
-    /// Keeps a client.
+    /// Caches a client.
     pub fn keep_client(&self, reading: Reading, realm: &RealmId, view: &Arc<ClientView>) {
         let by_name = (realm.clone(), view.client.client_id.clone());
         let by_id = (realm.clone(), view.client.id.clone());
@@ -188,12 +188,12 @@ impl Caches {
         }
     }
 
-    /// The user of that row.
+    /// Returns a user by id.
     pub fn user(&self, realm: &RealmId, id: &UserId) -> Option<Arc<UserRecord>> {
         self.people.record(self.ledger(), realm, id)
     }
 
-    /// Keeps a user, whose row has that version.
+    /// Caches a user whose row has version `ver`.
     pub fn keep_user(&self, reading: Reading, realm: &RealmId, user: &Arc<UserRecord>, ver: i64) {
         self.people.keep_record(realm, user, Stamp::new(ver, reading.as_of));
         if !self.is_admitted(reading, Kind::User, realm, user.user.id.as_str()) {
@@ -201,12 +201,12 @@ impl Caches {
         }
     }
 
-    /// The credentials of a user as they were read last, unless he or one of them changed since.
+    /// Returns a user's cached credentials, unless the user or a credential has changed since.
     pub(crate) fn credentials(&self, realm: &RealmId, id: &UserId) -> Option<Vec<Credential>> {
         self.people.credentials(self.ledger(), realm, id)
     }
 
-    /// Keeps the credentials of a user.
+    /// Caches a user's credentials.
     pub(crate) fn keep_credentials(
         &self,
         reading: Reading,
@@ -220,28 +220,28 @@ impl Caches {
         }
     }
 
-    /// A realm changed, or something that its view holds (roles, scopes, groups, flows, keys).
+    /// Invalidates a realm after a change to it or to its roles, client scopes, groups, flows or keys.
     pub fn drop_realm(&self, realm: &RealmId) {
         self.note_commit(Kind::Realm, realm.as_str());
-        // By id, not by name: the change may have been a new name.
+        // By id, because the realm may have been renamed.
         self.realms.retain(|_, kept| kept.value.realm.id != *realm);
         self.hash_kinds.remove(realm);
     }
 
-    /// A client changed.
+    /// Invalidates a client.
     pub fn drop_client(&self, realm: &RealmId, id: &ClientUuid) {
         self.note_commit(Kind::Client, id.as_str());
         self.clients_by_id.remove(&(realm.clone(), id.clone()));
         self.clients.retain(|(of, _), kept| of != realm || kept.value.client.id != *id);
     }
 
-    /// A user changed.
+    /// Invalidates a user.
     pub fn drop_user(&self, realm: &RealmId, id: &UserId) {
         self.note_commit(Kind::User, id.as_str());
         self.people.drop(realm, id);
     }
 
-    /// Everything of a realm may have changed: an import, or the realm is gone.
+    /// Invalidates everything in a realm, after an import or its deletion.
     pub fn drop_all(&self, realm: &RealmId) {
         self.note_commit(Kind::Whole, realm.as_str());
         self.drop_realm(realm);
@@ -250,8 +250,8 @@ impl Caches {
         self.people.drop_all(realm);
     }
 
-    /// Kinds of password hashes that a realm's users hold, sampled at most once a minute; what was sampled last
-    /// while the database is away.
+    /// Returns the password hash parameters in use in a realm, sampled at most once a minute. The last sample is used
+    /// while the database is unavailable.
     ///
     /// # Errors
     /// [`Error::Unavailable`].

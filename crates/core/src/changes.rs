@@ -1,10 +1,12 @@
-//! Tells every node what a commit changed, so that no cache serves it old.
+//! Publishes committed entity changes to all nodes, so that no cache serves stale data.
 //!
-//! The transaction that changes an entity leaves a row. After COMMIT its node tells the log and deletes the row; then
-//! it waits until the members have applied that, and only then does the writer go on: whoever was told "done" finds
-//! it done everywhere. A row that still stands after a while is of a node that died in between, or of a command that
-//! ran beside the server: whoever sees it tells the log in its stead, unless the log knows already. Such a row stays for
-//! a minute more, because its own node may live and ask it what became of a COMMIT whose answer was lost.
+//! A transaction that changes an entity also writes a change row. After COMMIT, its node publishes the change to the
+//! Raft log, deletes the row, and waits until all members have applied it. A write is therefore visible on every node
+//! when it returns.
+//!
+//! A row that remains belongs to a node that died in between, or to a CLI command that ran beside the server. Any node
+//! that finds it publishes it, unless the log has it already. Such a row is kept for another minute, because its own
+//! node may be alive and need it to resolve a COMMIT whose response was lost.
 
 use std::{
     collections::HashMap,
@@ -20,18 +22,18 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::{Core, cache::Caches, copies::fill::Writers, log::Log, loops::Pulse};
 
-/// How often rows are looked for. Twice, and a change of a dead node is told: within two seconds on a busy machine too.
+/// The polling interval. A dead node's change is published after two polls: within two seconds even on a busy machine.
 const EVERY: Duration = Duration::from_millis(500);
-/// A row that is older, or that stood when rows were looked for the last time, was left behind.
+/// A row is orphaned if it is older than this, or was already present at the previous poll.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// How long a row stays that was told in its node's stead.
+/// Time for which a row is kept after another node has published it.
 const STAY: Duration = Duration::from_millis(changes::STAY_MS.unsigned_abs());
-/// Rows that are read at a time.
+/// The number of rows per read.
 const PAGE: i64 = 500;
-/// How long a writer waits at most for the log.
+/// The longest that a writer waits for its change to be published.
 const TELLING: Duration = Duration::from_secs(3);
 
-/// Empties the caches of what changed.
+/// Drops the cache entries that a change affects.
 fn empty(caches: &Caches, change: &Change) {
     let realm = change.realm.as_str().into();
     match change.kind {
@@ -42,7 +44,7 @@ fn empty(caches: &Caches, change: &Change) {
     }
 }
 
-/// What happens after each COMMIT. It goes on to its end even if nobody waits any more.
+/// Returns the hook that runs after each COMMIT. It runs to completion even if the writer stops waiting.
 pub(crate) fn after_commit(
     caches: Arc<Caches>,
     log: Log,
@@ -54,32 +56,32 @@ pub(crate) fn after_commit(
         }
         let telling = crate::spans::spawn(told(store, log.clone(), Arc::clone(&writers), committed));
         Box::pin(async move {
-            // Who gives up waiting has committed all the same; the row stands until somebody told it.
+            // The change is committed even after a timeout, and its row remains until some node publishes it.
             let _ = tokio::time::timeout(TELLING, telling).await;
         })
     }
 }
 
 async fn told(store: Db, log: Log, writers: Arc<Writers>, committed: Vec<Change>) {
-    match log.tell(&committed).await {
+    match log.publish(&committed).await {
         Ok(()) => {
-            // Nobody needs to wait for this.
+            // The writer need not wait for this.
             tokio::spawn(async move { forget(&store, &committed).await });
-            // The change made every cached copy stale, so an outage that begins now needs the new one.
+            // The change made every cached entry stale, so an outage that begins now needs the new one in the disk
+            // cache.
             tokio::join!(log.applied_everywhere(), writers.wait());
         }
-        Err(error) => tracing::warn!(%error, "a change was not told to the log yet"),
+        Err(error) => tracing::warn!(%error, "failed to publish cache invalidation; will retry"),
     }
 }
 
 async fn forget(store: &Db, told: &[Change]) {
     if let Err(error) = changes::delete(store, told).await {
-        tracing::debug!(%error, "rows of changes were not deleted; they will be told again");
+        tracing::debug!(%error, "failed to delete change rows; they will be published again");
     }
 }
 
-/// Looks for changes that nobody told, until the store is closed. An outage of the database is logged once and
-/// otherwise waited out.
+/// Polls for unpublished changes until the store is closed. A database outage is logged once and then waited out.
 pub async fn follow(core: Core, pulse: Pulse) {
     let mut left = LeftBehind::new(STAY);
     let mut is_away = false;
@@ -91,7 +93,7 @@ pub async fn follow(core: Core, pulse: Pulse) {
             Ok(()) => is_away = false,
             Err(error) if !is_away && !core.store.is_closed() => {
                 is_away = true;
-                tracing::warn!(%error, "changes that were left behind cannot be told");
+                tracing::warn!(%error, "failed to publish orphaned cache invalidations");
             }
             Err(_) => {}
         }
@@ -99,7 +101,7 @@ pub async fn follow(core: Core, pulse: Pulse) {
     }
 }
 
-/// Rows that stand, by id.
+/// The change rows that this node has seen, by id.
 #[derive(Debug)]
 struct LeftBehind {
     seen: HashMap<String, Seen>,
@@ -107,7 +109,7 @@ struct LeftBehind {
     stay: Duration,
 }
 
-/// What this node knows of a row. When it came is measured here, because clocks of nodes differ.
+/// The state of one change row. Its age is measured locally, because the clocks of nodes differ.
 #[derive(Debug)]
 struct Seen {
     first: Instant,
@@ -120,7 +122,7 @@ impl LeftBehind {
         Self { seen: HashMap::new(), round: 0, stay }
     }
 
-    /// Tells the changes that were left behind, once each, and takes away rows that have stood long enough.
+    /// Publishes each orphaned change once, and deletes rows whose retention has passed.
     async fn look(&mut self, core: &Core) -> Result<(), crate::Error> {
         self.round += 1;
         let mut place = Some(Place::default());
@@ -145,7 +147,7 @@ impl LeftBehind {
             .filter(|change| !log.knows(change))
             .collect();
         if !due.is_empty() {
-            log.tell(&due).await?;
+            log.publish(&due).await?;
             metrics::counter!("keyraft_changes_left_behind_total").increment(due.len() as u64);
         }
         for row in standing {
@@ -154,12 +156,12 @@ impl LeftBehind {
             }
         }
         for change in &due {
-            self.told(change);
+            self.mark_published(change);
         }
         Ok(())
     }
 
-    /// Notes that a row stands; whether its change is to be told.
+    /// Records that a row is present. Returns whether its change must be published.
     fn is_due(&mut self, row: &Standing) -> bool {
         let round = self.round;
         let new = || Seen { first: Instant::now(), round, is_told: false };
@@ -169,7 +171,7 @@ impl LeftBehind {
         !seen.is_told && (stood || row.age >= PATIENCE)
     }
 
-    fn told(&mut self, change: &Change) {
+    fn mark_published(&mut self, change: &Change) {
         if let Some(seen) = self.seen.get_mut(&change.id) {
             seen.is_told = true;
         }
@@ -220,7 +222,7 @@ mod tests {
         }
         assert_eq!((core.cluster.changes_seq(), standing(&other).await), (1, 1));
 
-        // Another node finds it told, and the row goes in the end.
+        // Another node finds the change published, and eventually deletes the row.
         let mut left = LeftBehind::new(Duration::ZERO);
         for _ in 0..2 {
             left.look(&core).await.expect("deletes");

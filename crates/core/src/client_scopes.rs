@@ -283,8 +283,7 @@ pub(crate) fn assign(client: &mut Client, scope: &ClientScope, list: ScopeList) 
     }
 }
 
-/// Names stand in the space-separated `scope` of requests and tokens (RFC 6749 section 3.3).
-/// A scope's name is a word of the parameter `scope` (RFC 6749 §3.3).
+/// Checks that a name is a valid token of the space-separated `scope` parameter (RFC 6749 section 3.3).
 fn check_name(name: &str) -> Result<(), Error> {
     fits("name", name, MAX_NAME)?;
     if name.is_empty() || !name.chars().all(|c| matches!(c, '!' | '#'..='[' | ']'..='~')) {

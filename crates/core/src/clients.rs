@@ -1,7 +1,7 @@
-//! Clients: what a new one is like, what a change keeps, and their service accounts.
+//! Creates, updates and deletes clients and their service accounts.
 //!
-//! The roles of a service account are authority that the client's secret opens: who may not give them may
-//! not change or renew what the client proves itself with.
+//! A client's secret gives access to the roles of its service account. To prevent privilege escalation, a caller who
+//! may not grant those roles may not change or regenerate the client's credentials.
 
 mod input;
 mod keys;
@@ -47,11 +47,11 @@ const SECRET_LENGTH: usize = 86;
 /// The client scope that clients with a service account get.
 const SERVICE_ACCOUNT_SCOPE: &str = "service_account";
 
-/// Clients that a realm cannot be without.
+/// The clients that every realm must have.
 const BUILT_IN: [&str; 6] =
     ["account", "account-console", "admin-cli", "broker", REALM_MANAGEMENT, "security-admin-console"];
 
-/// Members of a representation that a client is not laid over with: they are read on their own.
+/// The fields of a representation that are handled separately instead of being merged.
 const APART: [&str; 16] = [
     "id",
     "attributes",
@@ -71,15 +71,15 @@ const APART: [&str; 16] = [
     "useTemplateMappers",
 ];
 
-/// Whether a realm cannot be without a client of that name.
+/// Whether every realm must have a client with that `client_id`.
 pub(crate) fn is_built_in(client_id: &str) -> bool {
     BUILT_IN.contains(&client_id)
 }
 
-/// Refuses a client that breaks a rule.
+/// Validates a client.
 ///
 /// # Errors
-/// [`Error::Invalid`] with Keycloak's sentence.
+/// [`Error::Invalid`] with Keycloak's message.
 pub(crate) fn check(client: &Client) -> Result<(), Error> {
     rules::check(client, Vec::new())
 }
@@ -284,7 +284,7 @@ impl Core {
         check_in(realm, &changed)?;
         self.check_sector(&changed, &changed.protocol_mappers).await?;
         if sets_mappers {
-            // One that an import brought and that does not run must not keep its client from being changed.
+            // An imported mapper that exceeds the bounds does not run, and must not block updates of its client.
             let is_idle = |mapper| {
                 crate::mappers::bounds::excess(mapper).is_some() && current.protocol_mappers.contains(mapper)
             };
@@ -377,7 +377,7 @@ impl Core {
             .await
     }
 
-    /// Gives a client a new secret and returns it.
+    /// Generates a new client secret and returns it.
     ///
     /// # Errors
     /// [`Error::ClientPolicy`]; [`Error::Denied`], also if its service account has permissions that the caller lacks.
@@ -454,7 +454,7 @@ fn masked_secret() -> serde_json::Value {
     json!({"type": "secret", "value": MASKED})
 }
 
-/// A client as a representation without members would make it.
+/// Returns the client that an empty representation would create.
 fn fresh(client_id: &str, id: ClientUuid) -> Client {
     Client {
         id,
@@ -497,10 +497,10 @@ fn new_client(realm: &RealmView, given: &ClientInput, now: UnixMs) -> Result<Cli
     Ok(client)
 }
 
-/// Doors of a client's own, by the ids of the flows behind them; an empty id closes one.
+/// Sets a client's flow binding overrides by flow id. An empty id removes an override.
 ///
 /// # Errors
-/// [`Error::Invalid`] for a flow that is not there: nobody could come in.
+/// [`Error::Invalid`] for an unknown flow, which would make every login fail.
 fn set_doors(realm: &RealmView, client: &mut Client, given: &ClientInput) -> Result<(), Error> {
     let member = "authenticationFlowBindingOverrides";
     for (door, flow) in given.authentication_flow_binding_overrides.iter().flat_map(|flows| &flows.0) {
@@ -520,21 +520,21 @@ fn set_doors(realm: &RealmView, client: &mut Client, given: &ClientInput) -> Res
     Ok(())
 }
 
-/// A client that has no web origins, and is given none, has those of its redirect URIs.
+/// Derives web origins from the redirect URIs if neither the client nor the representation has any.
 fn follow_redirects(client: &mut Client, given: &ClientInput) {
     if client.web_origins.is_empty() && given.web_origins.is_none() {
         client.web_origins = unique(client.redirect_uris.iter().filter_map(|uri| origin(uri)));
     }
 }
 
-/// The origin of a web address, as it is written.
+/// Returns the origin of an HTTP or HTTPS URL, without normalizing it.
 fn origin(uri: &str) -> Option<String> {
     let scheme = ["https://", "http://"].into_iter().find(|scheme| uri.starts_with(scheme))?;
     let end = uri[scheme.len()..].find(['/', '?', '#']).map_or(uri.len(), |at| scheme.len() + at);
     Some(uri[..end].to_owned()).filter(|origin| origin.len() > scheme.len())
 }
 
-/// The client scopes that come with a new client: those that it names, else the realm's of its protocol.
+/// Sets a new client's scopes: those that it names, or else the realm's defaults for its protocol.
 fn set_scopes(realm: &RealmView, client: &mut Client, given: &ClientInput) {
     let protocol = client.protocol.clone();
     let fits = |id: &ScopeId| realm.scopes.get(id).is_some_and(|scope| scope.protocol == protocol);
@@ -568,7 +568,7 @@ fn add_service_scope(realm: &RealmView, client: &mut Client) {
     }
 }
 
-/// A stored client under a representation.
+/// Merges a representation into a stored client.
 fn changed_client(
     realm: &RealmView,
     current: &Client,
@@ -578,7 +578,7 @@ fn changed_client(
     let mut client: Client = overlay(current, &normal(given), &APART)?;
     if let Some(attributes) = &given.attributes {
         let mut attributes = attributes.clone();
-        // What reads back masked means the one that is stored.
+        // A masked value keeps the stored secret.
         attributes
             .0
             .retain(|name, value| !(Client::is_secret_attribute(name) && value.as_deref() == Some(MASKED)));
@@ -587,7 +587,7 @@ fn changed_client(
     if given.redirect_uris.is_some() {
         follow_redirects(&mut client, given);
     }
-    // What it is, it stays.
+    // An update cannot change whether this is a realm management client.
     let is_of_realm = current.attributes.get(client_attribute::REALM_CLIENT).map_or("false", String::as_str);
     client.attributes.insert(client_attribute::REALM_CLIENT.to_owned(), is_of_realm.to_owned());
     client.authorization_services_enabled.take_if(|enabled| !*enabled);
@@ -619,7 +619,7 @@ fn normal(given: &ClientInput) -> Rest {
     given.to_object()
 }
 
-/// Refuses a client that breaks rules, its own or those of its realm.
+/// Validates a client, including the rules that depend on its realm.
 fn check_in(realm: &RealmView, client: &Client) -> Result<(), Error> {
     let mut judged = levels::judge(realm, client);
     judged.extend(session_limits::judge(&realm.realm, client));
@@ -639,7 +639,7 @@ async fn add_service_account(
     role_lists::add(tx, of, RolesOf::User(&account.id), std::slice::from_ref(default_role)).await
 }
 
-/// Brings the service account in line with a changed client: there or not, and of its name.
+/// Creates, renames or deletes the service account to match an updated client.
 async fn keep_service_account(
     tx: &Tx,
     realm: &RealmView,
@@ -668,14 +668,14 @@ async fn keep_service_account(
     }
 }
 
-/// A client's secret before the present one, and when it was made and ends.
+/// The attributes with the rotated (previous) secret and its creation and expiry times.
 const ROTATED_SECRET: [&str; 3] = [
     client_attribute::SECRET_ROTATED,
     client_attribute::SECRET_ROTATED_CREATION_TIME,
     client_attribute::SECRET_ROTATED_EXPIRATION_TIME,
 ];
 
-/// Takes the earlier secret away, if there is one whose time is known.
+/// Removes the rotated secret if it is present together with its creation time.
 fn forget_rotated_secret(client: &mut Client) {
     let [secret, made, _] = ROTATED_SECRET;
     if client.attributes.contains_key(secret) && client.attributes.contains_key(made) {

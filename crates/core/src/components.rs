@@ -1,7 +1,7 @@
-//! Components: what a realm has of configured providers, and what each must say.
+//! Creates, updates and validates components: a realm's configured providers.
 //!
-//! A key that is to be generated is made when its component is written, so that it is there for the next request. A
-//! secret that comes masked means the one that is stored.
+//! A generated key is created when its component is written, so that it is ready for the next request. A masked secret
+//! keeps the stored one.
 
 pub(crate) mod keys;
 mod providers;
@@ -27,11 +27,11 @@ use crate::{
 const USER_PROFILE: &str = keyraft_model::component::USER_PROFILE_PROVIDER;
 const PROFILE: &str = "kc.user.profile.config";
 
-/// The password that a directory is sent, and what says which directory that is and how it is reached.
+/// The LDAP bind password, and the configuration keys that determine where and how it is sent.
 const BIND_SECRET: &str = "bindCredential";
 const RECEIVERS: [&str; 4] = ["connectionUrl", "bindDn", "startTls", "useTruststoreSpi"];
 
-/// A type or provider that is not there; its sentence is Keycloak's.
+/// Returns Keycloak's error for an unknown provider type or id.
 fn unknown() -> Error {
     invalid("providerId", "Invalid provider type or no such provider")
 }
@@ -189,7 +189,7 @@ impl Core {
         .await
     }
 
-    /// Checks a component, and makes or reads its key.
+    /// Validates a component, and generates or parses its key.
     async fn settle(
         &self,
         realm: &RealmView,
@@ -214,8 +214,8 @@ impl Core {
     }
 }
 
-/// Refuses to keep a directory's password for another directory: whoever may change the component would be sent a
-/// password that he cannot read (CVE-2024-5967).
+/// Rejects keeping the bind password for another LDAP server. Otherwise an administrator could exfiltrate a password
+/// that they cannot read (CVE-2024-5967).
 fn check_receiver(component: &Component, was: &Component) -> Result<(), Error> {
     let is_same = RECEIVERS.iter().all(|name| component.config(name) == was.config(name));
     if was.config(BIND_SECRET).is_some() && !is_same {
@@ -225,7 +225,7 @@ fn check_receiver(component: &Component, was: &Component) -> Result<(), Error> {
     Ok(())
 }
 
-/// A configuration without names that have nothing to say.
+/// Removes the configuration keys whose values are all blank.
 fn filled(config: MultiAttributes) -> MultiAttributes {
     config.into_iter().filter(|(_, values)| !values.iter().all(|value| value.trim().is_empty())).collect()
 }
@@ -237,7 +237,7 @@ fn check_profile(realm: &RealmView, component: &Component) -> Result<(), Error> 
     UserProfile::parse(&given, &scopes).map(drop).map_err(|sentence| invalid(PROFILE, sentence))
 }
 
-/// What policies of client registration must say.
+/// Validates the configuration of a client registration policy.
 fn policy(component: &Component) -> Result<(), Error> {
     let config = |name: &str| component.config(name).unwrap_or_default();
     match component.provider_id.as_str() {

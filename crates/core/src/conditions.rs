@@ -1,4 +1,4 @@
-//! What the conditions of a flow ask of a person, the same at every door: his roles and his attributes.
+//! Evaluates the user role and user attribute conditions of authentication flows, for all flow bindings.
 
 use std::collections::HashMap;
 
@@ -8,15 +8,15 @@ use crate::{Core, Error, RealmView, UserRecord, authz, pattern::Pattern, user_pr
 
 /// The setting of `conditional-user-role` that names the role.
 const ROLE: &str = "condUserRole";
-/// The most ids of clients that one name of a role is tried as, as in Keycloak.
+/// The most prefixes of a role name that are tried as a client id, as in Keycloak.
 const MAX_CLIENTS: usize = 25;
 
-/// The roles that conditions of a realm name, found before a flow is walked: a walk waits for nothing.
+/// The roles that a realm's conditions name. They are resolved in advance, because the flow interpreter does no I/O.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NamedRoles(HashMap<String, RoleId>);
 
 impl NamedRoles {
-    /// The names of those that the user holds.
+    /// Returns the names of those that the user has.
     pub fn held_by(&self, realm: &RealmView, user: Option<&UserRecord>) -> Vec<&str> {
         let Some(user) = user.filter(|_| !self.0.is_empty()) else { return Vec::new() };
         let held = authz::held_roles(realm, user);
@@ -42,8 +42,8 @@ impl Core {
         Ok(NamedRoles(found))
     }
 
-    /// `client.role` or the name of a realm's role. Both parts may hold dots: the longest that is a client counts,
-    /// and then its roles alone.
+    /// Resolves `client.role` or a realm role's name. Both parts may contain dots: the longest prefix that is a client
+    /// wins, and only its roles are searched.
     pub(crate) async fn role_named(&self, realm: &RealmView, name: &str) -> Result<Option<RoleId>, Error> {
         for (dot, _) in name.rmatch_indices('.').take(MAX_CLIENTS) {
             if let Some(client) = self.client(realm, &name[..dot]).await? {
@@ -55,21 +55,21 @@ impl Core {
     }
 }
 
-/// What `conditional-user-attribute` looks for.
+/// The attribute that `conditional-user-attribute` requires.
 #[derive(Clone, Copy, Debug)]
 pub struct WantedAttribute<'a> {
     /// The attribute's name; `username`, `email`, `firstName` and `lastName` are attributes too.
     pub name: &'a str,
     /// The value that one of its values must have.
     pub value: &'a str,
-    /// Whether `value` is a regular expression, for all of a value.
+    /// Whether `value` is a regular expression that must match a whole value.
     pub is_pattern: bool,
-    /// Whether the attributes of the user's groups, and of those that these stand in, count as his.
+    /// Whether attributes of the user's groups and their ancestors count too.
     pub with_groups: bool,
 }
 
 impl WantedAttribute<'_> {
-    /// Whether the user has it. `None` where nobody can say, because its pattern is one that is not run here.
+    /// Whether the user has the attribute. Returns `None` if the regular expression is not supported.
     pub fn is_held_by(&self, realm: &RealmView, user: &UserRecord) -> Option<bool> {
         let pattern = if self.is_pattern { Some(Pattern::new(self.value)?) } else { None };
         let fits = |value: &String| match &pattern {

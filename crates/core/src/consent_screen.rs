@@ -1,20 +1,20 @@
-//! What a person is asked before an application gets it.
+//! Determines the items on the consent screen.
 
 use keyraft_model::{Client, ClientScope, Consent, client_attribute, scope_attribute};
 
 use crate::{RealmView, UserRecord, authz};
 
-/// One thing that an application asks for.
+/// One item that a client asks consent for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Asked<'a> {
-    /// What is kept of an answer that allows it: the id of a scope, or the client's own.
+    /// The id that is stored in the consent: a client scope's, or the client's own.
     pub id: &'a str,
-    /// What the person reads, still to be resolved.
+    /// The display text, with message keys still unresolved.
     pub text: &'a str,
 }
 
-/// What a client asks this person for: those of its scopes that he may have and that are shown on consent screens,
-/// and itself where it is to be shown there, which Keycloak takes for one more scope.
+/// Returns the client's scopes that the user may have and that are displayed on the consent screen. As in Keycloak, a
+/// client that is itself displayed counts as one more scope.
 pub fn asked_for<'a>(
     realm: &RealmView,
     client: &'a Client,
@@ -35,7 +35,7 @@ pub fn asked_for<'a>(
     shown.chain(itself).collect()
 }
 
-/// Whether something of it has yet to be allowed. Nothing is missing where nothing is asked.
+/// Whether any item still needs consent. Returns `false` if there are no items.
 pub fn is_missing(asked: &[Asked<'_>], given: Option<&Consent>) -> bool {
     asked
         .iter()

@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use keyraft_model::component::{KEY_PROVIDER, USER_PROFILE_PROVIDER};
 use serde_json::{Value, json};
 
-use crate::image::Representation;
+use crate::realm_data::Representation;
 
 pub(crate) mod clients;
 pub(crate) mod edit;
@@ -23,7 +23,7 @@ use edit::{list, object};
 pub(crate) use master::admin_client;
 pub(crate) use roles::PROTECTION;
 
-/// The realm whose administrators govern all others.
+/// The realm whose administrators can manage all others.
 pub const MASTER: &str = "master";
 
 pub(crate) const REGISTRATION_POLICY: &str =
@@ -35,8 +35,8 @@ macro_rules! data {
     };
     ($name:ident, $file:literal, $type:ty) => {
         static $name: LazyLock<$type> = LazyLock::new(|| {
-            serde_json::from_str(include_str!(concat!("contents/", $file)))
-                .expect("the file is part of the program")
+            serde_json::from_str(include_str!(concat!("realm_defaults/", $file)))
+                .expect("the embedded file is valid")
         });
     };
 }
@@ -51,7 +51,7 @@ data!(REQUIRED_ACTIONS, "required_actions.json");
 data!(REGISTRATION_POLICIES, "registration_policies.json");
 data!(MASTER_USER_PROFILE, "master_user_profile.json");
 
-/// A realm's settings when nobody has said otherwise, as members of its representation.
+/// Returns a realm's default settings as fields of its representation.
 pub fn default_settings() -> &'static Representation {
     &SETTINGS
 }
@@ -112,7 +112,7 @@ fn complete_settings(given: &mut Representation) {
             }
         }
     }
-    // A realm that nobody switches on is off.
+    // A realm is disabled by default.
     given.entry("enabled").or_insert(json!(false));
 }
 
@@ -131,7 +131,7 @@ fn complete_components(given: &mut Representation, is_master: bool) {
     }
 }
 
-/// Whether a representation brings no keys, so that they must be made.
+/// Whether a representation has no keys, so that they must be generated.
 pub(crate) fn lacks_keys(given: &Representation) -> bool {
     let keys = given.get("components").and_then(|components| components.get(KEY_PROVIDER));
     keys.and_then(Value::as_array).is_none_or(Vec::is_empty)

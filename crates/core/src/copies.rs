@@ -1,8 +1,8 @@
 //! Keeps encrypted copies of realms, clients and users on this node's disk, to serve while the database is unavailable.
 //!
 //! A file is bound to its key and carries the entity's version and the last change applied when it was read, so it is
-//! validated like an entry in memory (`cache::ledger`). Requests write what they read, and [`fill`] adds the rest.
-//! A missing or unreadable file is a miss, never an error.
+//! validated like an entry in memory (`cache::invalidations`). Requests write what they read, and [`fill`] adds the
+//! rest. A missing or unreadable file is a miss, never an error.
 
 mod entry;
 pub mod fill;
@@ -36,25 +36,25 @@ use crate::cache::ledger::{Ledger, Stamp};
 /// The number of entities that may wait to be written.
 const QUEUE: usize = 256;
 
-/// What a copy is found by.
+/// The key of a disk cache file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Key<'a> {
     /// A realm's name.
     Realm(&'a str),
-    /// A realm's row.
+    /// A realm's id.
     RealmId(&'a str),
-    /// A client's `client_id`, in a realm.
+    /// A realm id and a client's `client_id`.
     Client(&'a str, &'a str),
-    /// A client's row, in a realm.
+    /// A realm id and a client's id.
     ClientId(&'a str, &'a str),
-    /// A user's row, in a realm.
+    /// A realm id and a user's id.
     User(&'a str, &'a str),
-    /// The service account of a client, in a realm: its copy is the user's id.
+    /// A realm id and a client's id. The file holds the id of the client's service account.
     Service(&'a str, &'a str),
 }
 
 impl Key<'_> {
-    /// As bytes that no other key has: what a copy is bound to.
+    /// Returns the key's unique encoding, to which the file's encryption is bound.
     pub(crate) fn bytes(&self) -> Vec<u8> {
         let (kind, realm, name) = match self {
             Self::Realm(name) => ("realm", "", *name),
@@ -68,10 +68,10 @@ impl Key<'_> {
     }
 }
 
-/// A copy with its word on how new it is.
+/// The content of a disk cache file: a document with its version stamp.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Copy<T> {
-    /// Which log `as_of` is a number of.
+    /// The cluster epoch that `as_of` belongs to.
     epoch: u64,
     ver: i64,
     as_of: u64,
@@ -83,24 +83,24 @@ impl<T> Copy<T> {
         Self { epoch: ledger.epoch(), ver, as_of, doc }
     }
 
-    /// The version of its row.
+    /// Returns the version of the entity's row.
     pub(crate) fn ver(&self) -> i64 {
         self.ver
     }
 
-    /// How far the log had come when it was read.
+    /// Returns the number of the last change that was applied when the entity was read.
     pub(crate) fn as_of(&self) -> u64 {
         self.as_of
     }
 
-    /// Whether no change that this node has applied makes it too old.
+    /// Whether no change that this node has applied invalidates the file.
     pub(crate) fn is_current(&self, ledger: &dyn Ledger, kind: Kind, realm: &RealmId, entity: &str) -> bool {
         self.epoch == ledger.epoch()
             && Stamp::read_long_ago(self.ver, self.as_of).is_current(ledger, kind, realm, entity)
     }
 }
 
-/// The copies of one node.
+/// The disk cache of one node.
 #[derive(Clone, Debug, Default)]
 pub struct Copies(Option<Arc<Inner>>);
 
@@ -131,7 +131,7 @@ enum Job {
 }
 
 impl Copies {
-    /// In a folder, made when something is kept; must be called within the async runtime.
+    /// Opens the cache in a folder, which is created on the first write. Must be called within the async runtime.
     pub fn open(folder: &Path, keys: &DataKeys) -> Self {
         let files = Arc::new(Files {
             keys: keys.derive("copies", ""),
@@ -141,7 +141,7 @@ impl Copies {
         });
         let (queue, mut waiting) = mpsc::channel(QUEUE);
         let writer = Arc::clone(&files);
-        // It ends with the last handle.
+        // The task ends when the last handle is dropped.
         tokio::spawn(async move {
             while let Some(job) = waiting.recv().await {
                 let writer = Arc::clone(&writer);
@@ -151,7 +151,7 @@ impl Copies {
         Self(Some(Arc::new(Inner { files, queue })))
     }
 
-    /// None at all: nothing is kept and nothing is found.
+    /// Returns a disabled cache, which stores and finds nothing.
     pub fn nowhere() -> Self {
         Self(None)
     }
@@ -163,7 +163,7 @@ impl Copies {
         }
     }
 
-    /// Queues an entry as soon as there is room.
+    /// Queues an entry, and waits if the queue is full.
     async fn keep(&self, ledger: &dyn Ledger, entry: Entry) {
         if let Some(inner) = &self.0
             && let Ok(permit) = inner.queue.reserve().await
@@ -209,13 +209,14 @@ impl Copies {
         inner.files.folder(area).has(&self.name(key)).await
     }
 
-    /// The copy of that key, whether or not it is still right.
+    /// Reads the file of a key, whether or not it is current.
     pub(crate) async fn find<T: DeserializeOwned>(&self, key: &Key<'_>) -> Option<Copy<T>> {
         let sealed = self.find_sealed(&key.bytes()).await?;
         self.open_sealed(key, &sealed)
     }
 
-    /// The sealed bytes kept under the bytes of a key: what is given to a peer, who has the same keys.
+    /// Returns the encrypted content for an encoded key. Peers receive it in this form, because they have the same data
+    /// keys.
     pub(crate) async fn find_sealed(&self, key: &[u8]) -> Option<Vec<u8>> {
         let files = &self.0.as_ref()?.files;
         let name = files.name(key);
@@ -226,12 +227,12 @@ impl Copies {
         }
     }
 
-    /// Opens what was sealed for a key, here or at a peer.
+    /// Decrypts the content of a file from this node or a peer.
     pub(crate) fn open_sealed<T: DeserializeOwned>(&self, key: &Key<'_>, sealed: &[u8]) -> Option<Copy<T>> {
         let opened = self.0.as_ref()?.files.keys.open_bytes(&key.bytes(), sealed);
         match opened.map(|plain| serde_json::from_slice(&plain)) {
             Ok(Ok(copy)) => Some(copy),
-            // Torn, of another key, or of another release: as good as none.
+            // A file that is torn, encrypted with another key or in another release's format is a miss.
             Ok(Err(_)) | Err(_) => None,
         }
     }
@@ -277,7 +278,7 @@ impl Files {
         Ok(())
     }
 
-    /// Names of files tell nothing of what is in them.
+    /// Returns a key's file name: a keyed hash, so that it reveals nothing about the content.
     fn name(&self, key: &[u8]) -> String {
         use std::fmt::Write as _;
         self.keys.current().keyed_hash(key).iter().take(16).fold(String::new(), |mut name, byte| {

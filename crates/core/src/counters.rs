@@ -1,7 +1,7 @@
-//! Counters of HOTP devices (RFC 4226): the database alone knows them.
-//! See `docs/decisions/0034-hotp-counter-in-the-database.md`.
+//! Reads and advances HOTP counters (RFC 4226), for which only the database is authoritative. See
+//! `docs/decisions/0034-hotp-counter-in-the-database.md`.
 //!
-//! Moving one is not told to the log, so the counter in a cached credential may be of the past.
+//! Advancing a counter is not published to the Raft log, so the counter in a cached credential may be stale.
 
 use keyraft_crypto::otp::{Otp, OtpKind};
 use keyraft_model::{Credential, CredentialId, RealmId, UserId, credential_type};
@@ -10,7 +10,7 @@ use keyraft_store::credentials;
 use crate::{Core, Error};
 
 impl Core {
-    /// As [`Core::credentials`], with counters as they stand.
+    /// As [`Core::credentials`], with current HOTP counters.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -27,7 +27,8 @@ impl Core {
         Ok(listed.into_iter().map(|found| found.value).collect())
     }
 
-    /// Moves a counter past a code and says which count that was; `None`: it is wrong, or was used.
+    /// Advances a counter past an OTP and returns the counter value that matched, or `None` if the OTP is wrong or was
+    /// used.
     pub(crate) async fn spend_count(
         &self,
         realm: &RealmId,
@@ -36,13 +37,13 @@ impl Core {
         (code, window): (&str, u32),
     ) -> Result<Option<u64>, Error> {
         let spend = |held: &Credential| if held.id == *id { past(held, code, window) } else { None };
-        // A guess opens no transaction.
+        // A wrong OTP opens no transaction.
         if self.counted_credentials(realm, user).await?.iter().all(|held| spend(held).is_none()) {
             return Ok(None);
         }
         self.write(async |tx| {
             for held in credentials::list(&tx, realm, user).await? {
-                // Compared again with the row that is replaced: another login may have moved it.
+                // Compare again with the row that is replaced: another login may have advanced the counter.
                 if let Some((count, moved)) = spend(&held.value) {
                     credentials::update_untold(&tx, realm, user, &moved, held.ver).await?;
                     return Ok(Some(count));
@@ -59,7 +60,7 @@ fn counting(credential: &Credential) -> Option<Otp> {
     (credential.kind == credential_type::OTP && otp.parameters().sub_type == OtpKind::Hotp).then_some(otp)
 }
 
-/// The count of a code, and the credential once that is spent.
+/// Returns the counter value that matches an OTP, and the credential with its counter advanced past it.
 fn past(credential: &Credential, code: &str, window: u32) -> Option<(u64, Credential)> {
     let mut otp = counting(credential)?;
     let count = otp.matched_counter(code, window)?;

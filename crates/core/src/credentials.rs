@@ -1,4 +1,4 @@
-//! A user's credentials as an administrator sees them: their order, names and end.
+//! Adds, deletes, labels and reorders a user's credentials.
 
 use keyraft_model::{Credential, CredentialId, Operation, UserId, credential_type};
 use keyraft_store::credentials;
@@ -13,7 +13,7 @@ use crate::{
 pub const MISSING_LABEL: &str = "missingCredentialLabel";
 
 impl Core {
-    /// Gives a user another credential, beside those that he holds.
+    /// Adds a credential to a user's existing ones.
     ///
     /// # Errors
     /// [`Error::Unavailable`].

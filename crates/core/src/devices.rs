@@ -1,4 +1,4 @@
-//! Devices without a browser, as the cluster keeps them while they wait for a person (RFC 8628).
+//! Stores pending device authorizations in the cluster (RFC 8628).
 
 use keyraft_cluster::command::{
     Command, DeviceDecision, Hash, OfflineGrant, Outcome, Polled, SessionStep, SignIn, StartDevice,
@@ -11,10 +11,10 @@ use crate::{
 };
 
 impl Sessions {
-    /// Lets a device wait; says whether it does. Not so while another one waits under that user code.
+    /// Starts a device authorization. Returns `false` if another one is pending under the same user code.
     ///
     /// # Errors
-    /// [`Error::Busy`] at the state's bound; [`Error::Unavailable`].
+    /// [`Error::Busy`] if the replicated state is full; [`Error::Unavailable`].
     pub async fn start_device(&self, start: StartDevice) -> Result<bool, Error> {
         match self.write(Command::StartDevice(start)).await? {
             Outcome::Done { .. } => Ok(true),
@@ -23,7 +23,7 @@ impl Sessions {
         }
     }
 
-    /// Notes what a person decided about the device of that user code; says whether there was still something to decide.
+    /// Records the user's decision for a user code. Returns whether the authorization was still undecided.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -39,9 +39,10 @@ impl Sessions {
         }
     }
 
-    /// Signs a person in and notes his yes for the device of that user code; `None`: none waits, and nothing was done.
+    /// Signs a user in and approves the device with that user code. Returns `None`, and changes nothing, if none is
+    /// pending.
     ///
-    /// His failures are forgotten where `is_counted` says so.
+    /// With `is_counted`, the user's login failures are cleared.
     ///
     /// # Errors
     /// As [`Sessions::start`].
@@ -58,7 +59,7 @@ impl Sessions {
         }
     }
 
-    /// Asks for a device what was decided; a decision is told once.
+    /// Polls for the decision on a device authorization. A decision is returned only once.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -74,7 +75,7 @@ impl Sessions {
         }
     }
 
-    /// Takes a yes and starts the client's offline session with it; `None`: there is none to take.
+    /// Consumes an approval and starts the client's offline session with it. Returns `None` if there is no approval.
     ///
     /// # Errors
     /// As [`Sessions::start`].

@@ -1,10 +1,10 @@
 //! Decides whether a user may have tokens now.
 //!
-//! Every path that issues or accepts a token, an identity cookie or an emailed link asks here instead of reading an
-//! `enabled` field. The checks are pure functions of the cached realm, client and user. They therefore cost no I/O, take
-//! effect on every node with the cache invalidation, and work while the database is unavailable.
+//! Every path that issues or accepts a token, an identity cookie or an emailed link calls these checks instead of
+//! reading an `enabled` field. They are pure functions of the cached realm, client and user. They therefore cost no
+//! I/O, take effect on every node with the cache invalidation, and work while the database is unavailable.
 //!
-//! Logout and revocation do not ask: ending access stays possible.
+//! Logout and revocation skip them, so that access can always be ended.
 
 use keyraft_model::User;
 

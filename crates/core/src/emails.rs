@@ -36,7 +36,7 @@ pub enum EmailContent<'a> {
     VerifyEmail(EmailLink<'a>),
     /// A request to perform these required actions.
     ExecuteActions(EmailLink<'a>, &'a [String]),
-    /// An invitation to an organization.
+    /// An organization invitation's id.
     Invitation(EmailLink<'a>, &'a Organization),
     /// A test of SMTP settings.
     Test,
@@ -197,9 +197,9 @@ pub(crate) fn action_url(issuer: &str, token: &str) -> String {
     format!("{issuer}/login-actions/action-token?key={token}")
 }
 
-/// The settings with the stored password in the place of its mask, if they are of the stored server and user.
+/// Replaces a masked password with the stored one if the SMTP server and user are unchanged.
 ///
-/// Another server would be sent a password that the administrator does not have to know (CVE-2024-5967 of directories).
+/// Otherwise an administrator could have the stored password sent to another server (like CVE-2024-5967 for LDAP).
 fn unmasked(mut settings: Attributes, stored: &Attributes) -> Attributes {
     if settings.get("password").is_some_and(|password| password == MASKED) {
         let kept = stored.get("password").filter(|_| mail::is_same_server(&settings, stored)).cloned();

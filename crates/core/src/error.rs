@@ -1,54 +1,55 @@
-//! What can go wrong in an operation on identities.
+//! The error type of `core` operations.
 
 use crate::{policies::password::Violation, user_profile::Fault};
 
-/// Why an operation was not done. The public face (status, body, page) is each caller's own.
+/// The reason why an operation failed. Each caller maps it to its own status, body or page.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Nothing of that kind and id.
+    /// No entity of that kind has that id.
     #[error("{0} not found")]
     NotFound(&'static str),
-    /// Something else holds that name, or the entity changed since it was read.
+    /// The name is taken, or the entity changed since it was read.
     #[error("{what} {name:?} conflicts")]
     Conflict {
-        /// The kind of thing.
+        /// The kind of entity.
         what: &'static str,
         /// Its name.
         name: String,
     },
-    /// The caller may not.
+    /// The caller lacks a permission.
     #[error("denied: {0}")]
     Denied(&'static str),
-    /// A member that breaks a rule.
+    /// A field violates a rule.
     #[error("{field}: {rule}")]
     Invalid {
-        /// The member.
+        /// The field's name.
         field: String,
-        /// The rule, in words.
+        /// The message that describes the rule.
         rule: String,
     },
-    /// A password that the realm's policy refuses.
+    /// A password violates the realm's password policy.
     #[error("password refused: {}", .0.key)]
     Password(#[source] Violation),
-    /// Attributes of a user that his profile refuses, in the order in which they are reported.
+    /// A user's attributes violate the user profile. The violations are in the order in which they are reported.
     #[error("user profile refused: {}", .0.iter().map(|fault| fault.message.as_str()).collect::<Vec<_>>().join(", "))]
     Profile(Vec<Fault>),
     /// A client policy refuses the operation on a client.
     #[error("a client policy refuses: {0}")]
     ClientPolicy(#[from] crate::client_policies::Violation),
-    /// A one-time code was right, and another request has used it first.
-    #[error("the one-time code was used meanwhile")]
+    /// An OTP was correct, but another request consumed it first.
+    #[error("the OTP was consumed by another request")]
     CodeUsed,
     /// An abuse limit is reached (429). The text is also the `error` of the event.
     #[error("{}", crate::abuse_limits::EVENT_ERROR)]
     RateLimited,
-    /// Too much work in the queue; come back later (503).
-    #[error("too many requests wait for a processor")]
+    /// A work queue is full; the caller should retry later (503).
+    #[error("the server is overloaded")]
     Busy,
-    /// A store, the cluster or a key cannot be reached: nothing is known (503), which is never a "no".
+    /// The database, the cluster or a key is unavailable (503). The result is unknown and must never be treated as a
+    /// negative one.
     #[error("unavailable")]
     Unavailable(#[source] Box<dyn std::error::Error + Send + Sync>),
-    /// We are at fault (500).
+    /// An internal error (500).
     #[error("internal: {0}")]
     Internal(String),
 }

@@ -1,8 +1,8 @@
-//! Events: every success and failure at a door, logged once, counted, and kept where the realm keeps them.
+//! Logs and counts user events, and stores those that their realm has enabled.
 //!
-//! Text that a stranger chose (user names, client ids) reaches the log as a field, never as a message, and never a
-//! metric: each text would be a series that stays in memory. Nobody at a door waits for the database: events go into a
-//! queue, and are written behind it.
+//! Untrusted text (usernames, client ids) reaches the log only as a field, never as a message, and never as a metric
+//! label, where each value would be a series that stays in memory. Requests never wait for the database: events are
+//! queued and written in the background.
 
 mod keep;
 mod queue;
@@ -18,7 +18,7 @@ pub use keyraft_store::events::{Filter, Stored};
 
 use crate::cache::Caches;
 
-/// Where events go.
+/// The event sink.
 #[derive(Clone, Debug, Default)]
 pub struct Events {
     queue: std::sync::Arc<queue::Queue>,
@@ -26,13 +26,13 @@ pub struct Events {
 }
 
 impl Events {
-    /// Learns where it is known which realms keep events.
+    /// Attaches the caches, from which the sink reads which realms store events.
     pub(crate) fn attach(&self, caches: std::sync::Arc<Caches>) {
         let _ = self.caches.set(caches);
     }
 
-    /// Records an event: `warn` for a failure, `debug` otherwise, which are the levels of Keycloak's
-    /// `jboss-logging` listener. The counter knows kinds alone; those of failures end in `_ERROR`.
+    /// Records an event: `warn` for a failure, `debug` otherwise, like Keycloak's `jboss-logging` listener. The counter
+    /// has only the event type as a label; types of failures end in `_ERROR`.
     pub fn emit(&self, event: &Event) {
         let Event { kind, realm_id, client_id, user_id, session_id, ip_address, error, details, .. } = event;
         let text = |text: &Option<String>| text.clone().unwrap_or_default();
@@ -52,8 +52,8 @@ impl Events {
         self.keep(event);
     }
 
-    /// Records a success in `realm`, which most are: its event is made only where somebody reads such events, in the
-    /// log or in the realm.
+    /// Records a success in `realm`. Most events are successes, so the event is built only if it will be logged or
+    /// stored.
     pub fn passed(&self, realm: &Realm, kind: EventType, event: impl FnOnce() -> Event) {
         let kind = kind.as_str();
         let is_read = tracing::enabled!(target: "keyraft::events", tracing::Level::DEBUG);
@@ -64,7 +64,7 @@ impl Events {
         }
     }
 
-    /// Queues an event, unless its realm is known to keep none of its kind.
+    /// Queues an event for storage, unless its realm is known not to store that type.
     fn keep(&self, event: &Event) {
         let Some(caches) = self.caches.get() else { return };
         let known = caches.realm_by_id(&event.realm_id);
@@ -75,7 +75,7 @@ impl Events {
 }
 
 thread_local! {
-    /// Counters of successes that this thread has looked up: the recorder is there before the first.
+    /// The success counters that this thread has looked up. The metrics recorder is installed before the first lookup.
     static PASSED: RefCell<BTreeMap<&'static str, metrics::Counter>> = RefCell::default();
 }
 

@@ -1,7 +1,7 @@
-//! Gives realms out in the form of Keycloak's export files: what an import reads is what an export writes.
+//! Exports realms in the format of Keycloak's export files, which the import reads.
 //!
-//! An export of the operator holds every secret in clear, as Keycloak's does: it is a backup. One that goes to an
-//! administrator over the API is [`Masked`](Secrets::Masked).
+//! An operator's export is a backup and, like Keycloak's, contains every secret in clear text. An export through the
+//! admin API is [`Masked`](Secrets::Masked).
 
 use keyraft_model::{Realm, RealmId, Rest};
 use keyraft_store::{
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::{
     Core, Error, RealmView,
     actor::{Actor, Permission, Resource},
-    image::{ClientImage, RealmImage, Representation, UserImage},
+    realm_data::{ClientImage, RealmImage, Representation, UserImage},
 };
 
 mod clients;
@@ -25,22 +25,22 @@ mod people;
 use labels::Labels;
 pub use pages::Pages;
 
-/// The version of Keycloak whose export files these are.
+/// The Keycloak version whose export format is written.
 pub const VERSION: &str = "26.7.3";
 
-/// Members in the order of Keycloak's files; others follow in theirs.
+/// The field order of Keycloak's files. Other fields follow in their stored order.
 const ORDER: &str = include_str!("export/order.txt");
 
-/// How secrets are written.
+/// The treatment of secrets in an export.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Secrets {
-    /// In clear: a backup.
+    /// In clear text, for a backup.
     Clear,
-    /// As ten asterisks; private keys not at all.
+    /// As ten asterisks. Private keys are omitted.
     Masked,
 }
 
-/// What an export holds beside the realm's own settings.
+/// The contents of an export beyond the realm's own settings.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// Users with credentials.
@@ -49,12 +49,12 @@ pub struct Options {
     pub clients: bool,
     /// Roles and groups.
     pub roles_and_groups: bool,
-    /// How secrets are written.
+    /// The treatment of secrets.
     pub secrets: Secrets,
 }
 
 impl Options {
-    /// Everything, in clear.
+    /// Everything, with secrets in clear text.
     pub const BACKUP: Self =
         Self { users: true, clients: true, roles_and_groups: true, secrets: Secrets::Clear };
 }
@@ -100,7 +100,7 @@ pub async fn read(store: &Db, name: &str) -> Result<Option<RealmImage>, Error> {
     read_with(store, name, People::All).await
 }
 
-/// As [`read`], with no users but the accounts of its clients: the others may be many.
+/// As [`read`], but without users other than service accounts.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -116,7 +116,7 @@ pub async fn read_in(tx: &Tx, name: &str) -> Result<Option<RealmImage>, Error> {
     Ok(read_realm(tx, name, People::Clients).await?)
 }
 
-/// Whose accounts are read.
+/// The users to read.
 #[derive(Clone, Copy)]
 enum People {
     All,
@@ -162,7 +162,7 @@ async fn everybody(tx: &Tx, realm: &RealmId) -> Result<Vec<UserImage>, StoreErro
     }
 }
 
-/// The accounts of clients that act for themselves, without credentials and consents.
+/// Reads the service accounts of clients, without credentials and consents.
 async fn accounts(tx: &Tx, realm: &RealmId, of: &[ClientImage]) -> Result<Vec<UserImage>, StoreError> {
     let mut accounts = Vec::new();
     for client in of.iter().map(|image| &image.client).filter(|client| client.service_accounts_enabled) {
@@ -177,7 +177,7 @@ async fn accounts(tx: &Tx, realm: &RealmId, of: &[ClientImage]) -> Result<Vec<Us
     Ok(accounts)
 }
 
-/// The representation of a realm.
+/// Returns the representation of a realm.
 ///
 /// # Errors
 /// [`Error::Internal`] when an entity does not serialise.
@@ -185,7 +185,7 @@ pub fn representation(image: &RealmImage, options: Options) -> Result<Representa
     let labels = Labels::of(image);
     let mut members = parts::settings(image, options.secrets)?;
     if !options.users {
-        // They are users too, and hold the seeds of their one-time codes.
+        // They are users too, and contain OTP secrets.
         members.shift_remove(Realm::FEDERATED_USERS);
     }
     members.insert("requiredActions".into(), parts::values(&image.parts.required_actions)?);
@@ -233,7 +233,7 @@ pub fn outline(image: &RealmImage) -> Result<Representation, Error> {
     Ok(ordered(realm))
 }
 
-/// The representations of a realm's users, by name.
+/// Returns the representations of a realm's users, sorted by username.
 fn users(image: &RealmImage, labels: &Labels) -> Result<Vec<Value>, Error> {
     image.users.iter().map(|user| people::user(user, labels)).collect()
 }
@@ -249,15 +249,15 @@ fn ordered(mut members: Rest) -> Rest {
     out
 }
 
-/// An entity as an object.
+/// Serializes an entity to a JSON object.
 fn object<T: serde::Serialize>(entity: &T) -> Result<Rest, Error> {
     match serde_json::to_value(entity) {
         Ok(Value::Object(mut members)) => {
-            // Names that begin with an underscore are ours.
+            // Fields that begin with an underscore are internal.
             members.retain(|name, _| !name.starts_with('_'));
             Ok(members)
         }
-        Ok(_) => Err(Error::Internal("an entity is no object".into())),
-        Err(error) => Err(Error::Internal(format!("an entity does not serialise: {error}"))),
+        Ok(_) => Err(Error::Internal("an entity is not a JSON object".into())),
+        Err(error) => Err(Error::Internal(format!("failed to serialize an entity: {error}"))),
     }
 }

@@ -1,7 +1,8 @@
-//! A key for an algorithm that a client asks for and the realm has none of, made on first use.
+//! Generates a signing key on first use if a client needs an algorithm for which the realm has none.
 //!
-//! Keycloak's fallback keys: components named `fallback-{algorithm}` of the lowest priority, so that any key an
-//! administrator adds later signs instead. Two nodes may make one each at the same time; both verify, one signs.
+//! As in Keycloak, fallback keys are components named `fallback-{algorithm}` with the lowest priority, so that any key
+//! that an administrator adds later signs instead. Two nodes may each generate one at the same time; both keys verify,
+//! and one signs.
 
 use std::sync::Arc;
 
@@ -17,24 +18,24 @@ use tokio::{sync::Mutex, task::spawn_blocking};
 
 use crate::{Core, Error, RealmView};
 
-/// Below every key that somebody chose.
+/// Lower than the priority of any configured key.
 const PRIORITY: &str = "-100";
 
-/// Bytes of a secret for HMACs.
+/// The size of an HMAC secret in bytes.
 const HMAC_BYTES: usize = 64;
 
-/// Held by whoever makes a key: else a burst of first requests would make one each, and the store would turn most
-/// of them away.
+/// Held during key generation. Otherwise a burst of first requests would each generate a key, and the store would
+/// reject most of them.
 static MAKING: Mutex<()> = Mutex::const_new(());
 
 impl Core {
-    /// The realm as it is once it has an active key for `algorithm`: itself, or with a fallback key.
+    /// Returns the realm with an active key for `algorithm`, after generating a fallback key if necessary.
     ///
-    /// Keys that are disabled or passive do not count: they sign nothing, and whoever switched a realm's last one off
-    /// did not mean to stop its tokens.
+    /// Disabled and passive keys do not count: they sign nothing, and disabling a realm's last key is not meant to stop
+    /// token issuance.
     ///
     /// # Errors
-    /// [`Error::Unavailable`]; [`Error::Internal`] when no key can be made.
+    /// [`Error::Unavailable`]; [`Error::Internal`] if key generation fails.
     pub async fn with_signing_key(
         &self,
         realm: &Arc<RealmView>,
@@ -43,7 +44,7 @@ impl Core {
         if realm.keys.active(algorithm).is_some() {
             return Ok(Arc::clone(realm));
         }
-        // Boxed: every token comes by here, and next to none needs it.
+        // Boxed, because every token passes through here and almost none needs a new key.
         self.made_signing_key(realm, algorithm).await
     }
 
@@ -61,7 +62,7 @@ impl Core {
             let name = realm.realm.realm.clone();
             let now_secs = self.sessions.view().await?.now().secs().unsigned_abs();
             let made = spawn_blocking(move || generate(algorithm, &name, now_secs)).await;
-            let made = made.map_err(|error| Error::Internal(format!("a key was not made: {error}")))?;
+            let made = made.map_err(|error| Error::Internal(format!("failed to generate a key: {error}")))?;
             let component = component(&realm.realm.id, algorithm, &made.map_err(failed)?)?;
             let id = &realm.realm.id;
             self.store
@@ -75,7 +76,7 @@ impl Core {
         })
     }
 
-    /// Signs what this realm alone reads again (cookies, links, registration tokens), with its HMAC key.
+    /// Signs an internal token (cookie, action token, registration token) with the realm's HMAC key.
     ///
     /// # Errors
     /// As [`Core::with_signing_key`].
@@ -134,7 +135,7 @@ fn component(
 
 #[expect(clippy::needless_pass_by_value, reason = "the shape that `map_err` takes")]
 fn failed(error: keyraft_crypto::Error) -> Error {
-    Error::Internal(format!("a key was not made: {error}"))
+    Error::Internal(format!("failed to generate a key: {error}"))
 }
 
 #[cfg(test)]

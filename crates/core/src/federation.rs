@@ -69,7 +69,7 @@ pub(crate) fn provider_in(realm: &Realm, components: &[Component], id: &str) -> 
     if let Some(found) = found {
         return Some(Provider::new(&found.provider_id, found.config("enabled"), found.config("editMode")));
     }
-    let legacy = realm.rest.get("userFederationProviders")?.as_array()?;
+    let legacy = realm.extra.get("userFederationProviders")?.as_array()?;
     let LegacyProvider { provider_name, config } =
         LegacyProvider::deserialize(legacy.iter().find(|entry| entry["id"] == id)?).ok()?;
     Some(Provider::new(&provider_name, config.enabled.as_deref(), config.edit_mode.as_deref()))

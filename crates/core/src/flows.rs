@@ -53,40 +53,40 @@ impl Direction {
     }
 }
 
-/// Why a change of flows was not made.
+/// The reason why a change to flows was rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum FlowError {
-    /// Nothing has that id or alias.
-    #[error("there is no such flow")]
+    /// No flow has that id or alias.
+    #[error("flow not found")]
     NoFlow,
-    /// No step has that id.
-    #[error("there is no such execution")]
+    /// No execution has that id.
+    #[error("execution not found")]
     NoExecution,
     /// No configuration has that id.
-    #[error("there is no such configuration")]
+    #[error("authenticator configuration not found")]
     NoConfig,
-    /// It came with the realm and cannot be changed.
+    /// A built-in flow cannot be changed.
     #[error("the flow is built in")]
     BuiltIn,
     /// Another flow or configuration has that alias.
     #[error("the alias is taken")]
     Taken,
-    /// An alias is needed.
-    #[error("there is no alias")]
+    /// The alias is missing.
+    #[error("the alias is missing")]
     NoAlias,
-    /// A flow says of which kind it is.
-    #[error("there is no kind")]
+    /// The flow's `providerId` is missing.
+    #[error("the flow type is missing")]
     NoKind,
-    /// It would contain itself, or too many steps to walk.
-    #[error("the flow contains itself, or too many steps")]
+    /// The flow would contain itself or too many executions.
+    #[error("the flow contains itself or too many executions")]
     Endless,
-    /// A door of the realm or of a client leads there.
+    /// A flow binding of the realm or of a client uses the flow.
     #[error("the flow is bound")]
     Bound,
     /// The input breaks a rule; the text is Keycloak's.
     #[error("{0}")]
     Rejected(String),
-    /// As in every operation.
+    /// A general error.
     #[error(transparent)]
     Core(#[from] Error),
 }
@@ -94,7 +94,7 @@ pub enum FlowError {
 impl From<StoreError> for FlowError {
     fn from(error: StoreError) -> Self {
         match error {
-            // Another administrator was a moment earlier.
+            // A concurrent request took the alias first.
             StoreError::Conflict { .. } => Self::Taken,
             other => Self::Core(other.into()),
         }
@@ -268,7 +268,7 @@ fn values<T>(found: Vec<Versioned<T>>) -> Vec<T> {
     found.into_iter().map(|found| found.value).collect()
 }
 
-/// Writes what differs: what is gone first, so that its alias is free.
+/// Writes the differences. Deletions come first, so that their aliases are free.
 async fn write(
     tx: &Tx,
     realm: &RealmId,
@@ -296,7 +296,7 @@ async fn write(
     Ok(())
 }
 
-/// Whether a client has a door of its own there.
+/// Whether a client's flow binding override uses the flow.
 async fn is_overridden(tx: &Tx, realm: &RealmId, flow: &FlowId) -> Result<bool, StoreError> {
     let all = clients::list(tx, realm, None, 0, None).await?;
     let leads_there =
@@ -330,7 +330,7 @@ async fn rebind(tx: &Tx, id: &RealmId, was: &str, is: &str) -> Result<(), FlowEr
 }
 
 impl RealmView {
-    /// The flow or sub-flow of that alias.
+    /// Returns the flow or sub-flow with that alias.
     pub fn flow_by_alias(&self, alias: &str) -> Option<&Flow> {
         self.flows.iter().find(|flow| flow.alias == alias)
     }

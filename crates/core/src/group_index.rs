@@ -1,4 +1,4 @@
-//! The groups of a realm as one index: paths, ancestors, children.
+//! Indexes a realm's groups for lookups of paths, ancestors and children.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ pub struct Groups {
     by_id: HashMap<GroupId, Group>,
 }
 
-/// Deeper trees than this are cut off: a damaged row must not make a reader run for ever.
+/// Deeper trees are truncated, so that a corrupt row cannot cause an endless loop.
 const MAX_DEPTH: usize = 64;
 
 impl Groups {
@@ -19,7 +19,7 @@ impl Groups {
         Self { by_id: groups.into_iter().map(|group| (group.id.clone(), group)).collect() }
     }
 
-    /// The groups that stand in the realm itself, and those that stand in something else: an organization.
+    /// Splits groups into those of the realm and those of organizations.
     pub fn apart(groups: Vec<Group>) -> (Self, Self) {
         let all = Self::new(groups);
         let top = |group: &Group| all.with_ancestors(&group.id).last().and_then(|top| top.parent.clone());
@@ -27,7 +27,7 @@ impl Groups {
         (Self::new(own), Self::new(others))
     }
 
-    /// The group of that id.
+    /// Returns the group with that id.
     pub fn find(&self, id: &GroupId) -> Option<&Group> {
         self.by_id.get(id)
     }
@@ -44,7 +44,7 @@ impl Groups {
         found
     }
 
-    /// The group and all that it stands in, itself first.
+    /// Returns the group followed by its ancestors.
     pub fn with_ancestors(&self, id: &GroupId) -> Vec<&Group> {
         let mut line = Vec::new();
         let mut next = self.find(id);

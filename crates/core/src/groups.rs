@@ -1,4 +1,4 @@
-//! Groups: a tree of them, what their members hold, and who joins a realm's new users to which.
+//! Creates, updates, moves and deletes groups, and sets a realm's default groups.
 
 mod members;
 pub mod representation;
@@ -21,7 +21,7 @@ use crate::{
 /// Longest name of a group.
 const MAX_NAME: usize = 255;
 
-/// How deep a tree of groups may grow.
+/// The maximum depth of the group tree.
 const MAX_DEPTH: usize = 30;
 
 /// The input for creating, changing or moving a group.
@@ -208,7 +208,7 @@ impl Core {
         let (of, id) = (&realm.realm.id, &group.id);
         let written = self
             .write_audited(&audit, async |tx| {
-                // One move after the other: two that are right each for itself may make a circle together.
+                // Serialize moves: two that are valid alone can create a cycle together.
                 groups::hold_tree(&tx, of).await?;
                 let mut found = groups::find(&tx, of, id).await?.ok_or(Error::NotFound("group"))?;
                 let line = line(&tx, realm, parent).await?;
@@ -284,19 +284,19 @@ impl Core {
     }
 }
 
-/// Whether the caller may bring someone into a group: he has all the authority that it and its ancestors give.
+/// Whether the caller may add users to a group, which requires every permission that it and its ancestors grant.
 pub fn may_join(realm: &RealmView, group: &GroupId, actor: &Actor) -> bool {
     let line = realm.tree_of(group).with_ancestors(group);
     actor.has_all_permissions_of(realm, line.into_iter().flat_map(|group| &group.roles))
 }
 
-/// Refuses to delete a group if it, an ancestor or a subgroup gives more than the caller holds.
+/// Rejects deleting a group if it, an ancestor or a subgroup grants a permission that the caller lacks.
 pub(crate) fn may_delete(realm: &RealmView, id: &GroupId, actor: &Actor) -> Result<(), Error> {
     let is_deleted = |group: &&Group| realm.groups.with_ancestors(&group.id).iter().any(|of| of.id == *id);
     may_take_away(realm, realm.groups.iter().filter(is_deleted), actor)
 }
 
-/// Refuses to change what the members of these groups hold if that is more than the caller holds.
+/// Rejects changing the roles of these groups' members if they include a permission that the caller lacks.
 ///
 /// Prevents privilege escalation: a member who lost the roles could be taken over, and would get them back when the group
 /// is restored. Groups of organizations give no permissions, and have no ancestors in the realm's tree.
@@ -320,13 +320,13 @@ fn name_of(input: &GroupInput) -> Result<&str, Error> {
     Ok(name)
 }
 
-/// A group that another shall stand in, and its ancestors, as they are stored.
+/// Reads the intended parent group and its ancestors from the database.
 ///
 /// # Errors
-/// [`Error::NotFound`] when one is gone; [`Error::Invalid`] when there is no room below them.
+/// [`Error::NotFound`] if one was deleted; [`Error::Invalid`] if another level would exceed the maximum depth.
 async fn line(tx: &Tx, realm: &RealmView, parent: Option<&GroupId>) -> Result<Vec<Group>, Error> {
     let (mut line, mut next) = (Vec::new(), parent.cloned());
-    // The groups at the top of an organization stand in the organization itself.
+    // The parent of an organization's top-level groups is the organization itself.
     while let Some(id) = next.take_if(|id| realm.organizations.find(&id.as_str().into()).is_none()) {
         let found = groups::find(tx, &realm.realm.id, &id).await?.ok_or(Error::NotFound("group"))?.value;
         next.clone_from(&found.parent);

@@ -1,4 +1,4 @@
-//! A whole realm in memory: what an import builds, a fresh realm starts as, and an export reads.
+//! A whole realm in memory, as an import or realm creation builds it and an export reads it.
 
 use keyraft_crypto::Secret;
 use keyraft_model::{Client, Consent, Credential, GroupId, Realm, Rest, RoleId, User};
@@ -6,10 +6,10 @@ use keyraft_store::{Error, RealmParts, Tx, clients, realm_parts, users, users::N
 
 use crate::import::Progress;
 
-/// Users that are written together.
+/// The number of users per insert batch.
 pub(crate) const AT_ONCE: usize = 1024;
 
-/// A realm with all that is in it.
+/// A realm with all its contents.
 #[derive(Debug, Default)]
 pub struct RealmImage {
     /// Settings, flows, components, scopes, roles, groups.
@@ -25,35 +25,35 @@ pub struct RealmImage {
 pub struct ClientImage {
     /// The client.
     pub client: Client,
-    /// Roles that its tokens may carry where it may not carry all.
+    /// The roles that its tokens may carry if full scope is not allowed.
     pub scope_mappings: Vec<RoleId>,
 }
 
-/// A user with all that is his.
+/// A user with their credentials, roles, groups and consents.
 #[derive(Debug, Default)]
 pub struct UserImage {
     /// The user.
     pub user: User,
-    /// His credentials, preferred ones first.
+    /// The credentials, in order of preference.
     pub credentials: Vec<Credential>,
-    /// Roles that he holds directly.
+    /// The direct role mappings.
     pub roles: Vec<RoleId>,
-    /// Groups that he stands in directly.
+    /// The direct group memberships.
     pub groups: Vec<GroupId>,
-    /// What he allowed clients.
+    /// The consents.
     pub consents: Vec<Consent>,
-    /// A password in clear that an import brought, to be hashed before it is written.
+    /// An imported clear-text password, which is hashed before the user is written.
     pub password: Option<Secret>,
     /// The number of credentials that the import listed before that password.
     pub password_position: usize,
-    /// Whether another user has his address too, from a time when the realm allowed that.
+    /// Whether another user has the same email address, from a time when the realm allowed that.
     pub shares_email: bool,
     /// The file, line and JSON path that the user was imported from, for messages.
     pub place: Option<String>,
 }
 
 impl RealmImage {
-    /// Writes the realm with all that is in it; its id and name must be free.
+    /// Inserts the realm with all its contents. Its id and name must be free.
     ///
     /// # Errors
     /// [`Error::Conflict`] when the id or name is taken; [`Error::Unavailable`].
@@ -85,7 +85,7 @@ pub(crate) async fn insert_users(tx: &Tx, realm: &Realm, batch: &[UserImage]) ->
 }
 
 impl UserImage {
-    /// What the store writes of him.
+    /// Returns the user in the form that the store inserts.
     pub(crate) fn as_new(&self) -> NewUser<'_> {
         NewUser {
             user: &self.user,
@@ -97,5 +97,5 @@ impl UserImage {
     }
 }
 
-/// A representation as it is read and written: a JSON object.
+/// A Keycloak representation: a JSON object.
 pub type Representation = Rest;

@@ -58,7 +58,7 @@ impl Core {
             login: None,
         };
         let Started::Started { session, now } = self.sessions.start(start).await? else {
-            return Err(Error::Internal("a session was not started".into()));
+            return Err(Error::Internal("failed to start the session".into()));
         };
         let details = [
             ("impersonator_realm", principal.realm.realm.realm.as_str()),

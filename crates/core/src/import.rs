@@ -1,9 +1,9 @@
-//! Brings in realms from Keycloak's export files, and makes fresh ones: both are representations laid over the same
-//! contents.
+//! Imports realms from Keycloak's export files and creates new ones. In both cases a representation is merged with the
+//! realm defaults.
 //!
-//! One transaction writes all realms of an import, so that a broken file changes nothing. A realm is checked and built
-//! before it; only the users of a large realm are read during it. What this release does not read it keeps, and an
-//! export gives it back. What was configured and is not built stands first in the [`Report`].
+//! One transaction writes all realms of an import, so that a broken file changes nothing. A realm is validated and
+//! built before it; only the users of a large realm are read during it. Fields that this release does not read are
+//! stored and exported again. The [`Report`] first lists what is configured but not supported.
 
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, future::BoxFuture};
 use keyraft_crypto::{
@@ -19,7 +19,7 @@ use keyraft_store::{
 use crate::{
     Error,
     contents::MASTER,
-    image::{RealmImage, Representation, UserImage},
+    realm_data::{RealmImage, Representation, UserImage},
     passwords,
     policies::password::PasswordPolicy,
 };
@@ -58,7 +58,7 @@ use prepare::{Prepared, prepare};
 pub use progress::Progress;
 pub use report::{Outcome, Report};
 
-/// What to do with a realm whose name is taken.
+/// The treatment of a realm whose name is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfThere {
     /// Leave it as it is (`--import-realm`).
@@ -69,11 +69,11 @@ pub enum IfThere {
     Refuse,
 }
 
-/// Makes a realm from what is given of it, and the rest as Keycloak does. Its id, its users and keys are taken
-/// where they are given.
+/// Creates a realm from a representation, with Keycloak's defaults for whatever it omits. Its id, users and keys are
+/// used if present.
 ///
 /// # Errors
-/// [`Error::Conflict`] when the name or id is taken; [`Error::Invalid`] with the JSON path of what does not fit;
+/// [`Error::Conflict`] if the name or id is taken; [`Error::Invalid`] with the JSON path of an invalid value;
 /// [`Error::Busy`]; [`Error::Unavailable`].
 pub async fn create_realm(
     store: &Db,
@@ -115,7 +115,7 @@ pub(crate) async fn create_realm_with(
 /// Imports realms, all or none.
 ///
 /// # Errors
-/// As [`create_realm`]; [`Error::Conflict`] for a realm that is there under [`IfThere::Refuse`].
+/// As [`create_realm`]; [`Error::Conflict`] for an existing realm under [`IfThere::Refuse`].
 pub async fn import(
     store: &Db,
     hasher: &Hasher,
@@ -128,13 +128,13 @@ pub async fn import(
     Ok(batch.write(store, progress).await?.reports)
 }
 
-/// Has the rest of a deleted realm gone whose id the new one takes: whoever names ids himself deletes a realm and makes
-/// it again a moment later.
+/// Purges the remaining rows of a deleted realm with the same id. Callers that choose ids often delete a realm and
+/// recreate it immediately.
 async fn make_room(store: &Db, prepared: &Prepared) -> Result<(), Error> {
     Ok(realms::sweep(store, &prepared.image.parts.realm.id).await?)
 }
 
-/// Builds a realm from what is given, with its contents, keys and password hashes. Masked secrets stay masked.
+/// Builds a realm from a representation, with its defaults, keys and password hashes. Masked secrets stay masked.
 ///
 /// # Errors
 /// As [`create_realm`].
@@ -149,7 +149,7 @@ pub async fn image(
     Ok((image, report))
 }
 
-/// Hashes the passwords that came in clear, as many at once as there are cores.
+/// Hashes the clear-text passwords, one per core at a time.
 pub(crate) async fn hash_passwords(
     hasher: &Hasher,
     policy: Option<&str>,
@@ -174,7 +174,7 @@ pub(crate) async fn hash_passwords(
     futures::stream::iter(hashes).buffer_unordered(at_once).try_collect().await
 }
 
-/// Hashes a password that came in clear, as the realm's policy wants it.
+/// Hashes a clear-text password according to the realm's policy.
 pub(crate) async fn hash_password(
     hasher: &Hasher,
     policy: Option<&str>,
@@ -232,7 +232,7 @@ async fn write(
     }
     prepared.image.insert(tx, progress).await?;
     if realm.realm == MASTER {
-        // Realms that were there find their clients in the new master, or are given them.
+        // Existing realms find their management clients in the new `master`, or get new ones.
         for old in realms::list(tx).await? {
             link(tx, &realm.id, &old.value.id).await?;
         }
@@ -242,7 +242,7 @@ async fn write(
     Ok(outcome)
 }
 
-/// Gives a realm its client in `master`, whose roles are authority over it, and the role `admin` those roles.
+/// Links a realm to its management client in `master`. A missing client is created, and its roles are added to `admin`.
 async fn link(tx: &Tx, master: &RealmId, id: &RealmId) -> Result<(), StoreError> {
     let Some(found) = realms::find(tx, id).await? else { return Ok(()) };
     let client_id = format!("{}-realm", found.value.realm);

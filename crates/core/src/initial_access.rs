@@ -1,6 +1,7 @@
-//! Tokens by which clients are registered and changed: initial access tokens of a realm, and a client's own.
+//! Initial access tokens and registration access tokens for dynamic client registration.
 //!
-//! A realm keeps what each initial token may still do; the token itself is signed, and only its id is stored.
+//! A realm stores the remaining uses of each initial access token. The token itself is signed, and only its id is
+//! stored.
 
 use keyraft_crypto::{jose, keys::Algorithm, random};
 use keyraft_model::{Client, InitialAccess, Operation, ResourceType};
@@ -19,7 +20,7 @@ use crate::{
 /// The admin API's path of the initial access tokens.
 const PATH: &str = "clients-initial-access";
 
-/// Initial access tokens that a realm has at most.
+/// The most initial access tokens per realm.
 const MOST: usize = 1_000;
 
 #[derive(Serialize)]
@@ -52,17 +53,17 @@ impl Input for InitialAccessInput {
     const CLASS: &'static str = "ClientInitialAccessCreatePresentation";
 }
 
-/// How an application introduced itself when it registered: which policies hold for it.
+/// The way in which a client was registered, which selects its registration policies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Introduced {
-    /// By nothing.
+    /// Without a token.
     Anonymous,
-    /// By a token.
+    /// With a token.
     Authenticated,
 }
 
 impl Introduced {
-    /// The word in tokens, and in the `subType` of policies.
+    /// Returns the value that is used in tokens and in the `subType` of policies.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Anonymous => "anonymous",
@@ -71,27 +72,27 @@ impl Introduced {
     }
 }
 
-/// A token that was made here, found good.
+/// A verified client registration token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RegistrationToken {
-    /// For new clients.
+    /// An initial access token, for new clients.
     Initial {
         /// Its id.
         id: String,
-        /// Origins whose scripts may use it.
+        /// The web origins that may use it.
         web_origins: Vec<String>,
     },
-    /// A client's own, if that still says so.
+    /// A registration access token. It is valid only while its client stores this id.
     Own {
         /// Its id.
         id: String,
-        /// How the client introduced itself.
+        /// The way in which the client was registered.
         introduced: Introduced,
     },
 }
 
 impl Core {
-    /// Reads a token by which clients are registered and changed; nothing for one that is not good.
+    /// Verifies an initial access token or registration access token. Returns `None` if it is invalid.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -126,7 +127,7 @@ impl Core {
         })
     }
 
-    /// Uses an initial access token for one client; says whether it had a use left.
+    /// Consumes one use of an initial access token. Returns whether it had one left.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -134,7 +135,7 @@ impl Core {
         self.count_initial_access(view, id, -1).await
     }
 
-    /// Gives back a use that came to nothing.
+    /// Restores a use after a failed registration.
     ///
     /// # Errors
     /// [`Error::Unavailable`].

@@ -1,6 +1,7 @@
-//! The order of Java's hash maps, where Keycloak's answers follow it and scripts read the first element.
+//! Reproduces the iteration order of Java's hash maps, for responses where Keycloak follows it and scripts read the
+//! first element.
 
-/// Where a hash map of `buckets` (a power of two) keeps a key.
+/// Returns a key's bucket in a hash map with `buckets` buckets (a power of two).
 pub(crate) fn bucket(key: &str, buckets: u32) -> u32 {
     let step = |hash: u32, unit: u16| hash.wrapping_mul(31).wrapping_add(u32::from(unit));
     let hash = key.encode_utf16().fold(0, step);

@@ -1,9 +1,8 @@
-//! What one node does for all: jobs in the background, under a lease in the log.
+//! Runs background jobs on one node of the cluster, under a lease in the Raft log.
 //!
-//! A node that is alone simply does them. Among several one lease covers them all. Its holder prolongs it while it
-//! lives; when it dies another node takes it a few seconds later and goes on with the same jobs. Between the two nobody
-//! works, and a holder that was slow may still be at work when the next begins: so each job may be done twice, and does
-//! no harm by it.
+//! A standalone node simply runs them. In a cluster, one lease covers all jobs. Its holder renews it; if the holder
+//! dies, another node acquires it a few seconds later and continues. No job runs in between, and a slow holder may
+//! overlap with the next one, so every job must be safe to run twice.
 
 use std::{
     fmt,
@@ -23,23 +22,23 @@ use crate::{Core, Error, loops::Pulse};
 
 /// The lease's name.
 const LEASE: &str = "jobs";
-/// How long it is taken for, and so how long after a holder's death nobody works.
+/// The lease's duration, which is also the pause in jobs after its holder dies.
 const SPAN: Duration = Duration::from_secs(6);
-/// How often it is prolonged, and how often the others look whether it is free.
+/// The interval at which the holder renews the lease and other nodes try to acquire it.
 const LOOK: Duration = Duration::from_secs(2);
 
-/// Whether this node has the jobs.
+/// This node's state of the job lease.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Duty {
     until: Arc<Mutex<Option<Instant>>>,
     hurry: Arc<Notify>,
-    /// Whether this node is done with it for good. Held while the lease is asked for, so that none is taken behind the
-    /// back of who gives it back.
+    /// Whether this node has released the lease for good. Locked while the lease is requested, so that it is not
+    /// reacquired during its release.
     is_over: Arc<tokio::sync::Mutex<bool>>,
 }
 
 impl Duty {
-    /// Whether it holds the lease now, by its own clock, which ran since it asked.
+    /// Whether this node holds the lease, measured on its own clock from the time of the request.
     pub(crate) fn is_held(&self) -> bool {
         self.until().is_some_and(|until| Instant::now() < until)
     }
@@ -54,22 +53,22 @@ impl Duty {
 }
 
 impl Core {
-    /// Has the job that hurries begin at once, if it is this node's to do.
+    /// Starts the next round of jobs with [`Job::hurries`] immediately, if this node holds the lease.
     pub fn hurry(&self) {
         self.duty.hurry.notify_one();
     }
 }
 
-/// A job that one node does for all.
+/// A background job that one node runs for the cluster.
 #[derive(Clone)]
 pub struct Job {
     /// Its name, in logs and metrics.
     pub name: &'static str,
-    /// How long after one round the next begins.
+    /// The pause between two rounds.
     pub every: Duration,
-    /// Whether the next begins at once where [`Core::hurry`] is called.
+    /// Whether [`Core::hurry`] starts the next round immediately.
     pub hurries: bool,
-    /// One round. What it left undone the next one does.
+    /// Runs one round. The next round picks up unfinished work.
     pub round: Arc<dyn Fn(Core) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>,
 }
 
@@ -79,7 +78,7 @@ impl fmt::Debug for Job {
     }
 }
 
-/// The jobs of this room.
+/// Returns the jobs of this crate.
 pub fn own() -> Vec<Job> {
     vec![
         Job {
@@ -125,10 +124,10 @@ pub fn own() -> Vec<Job> {
     ]
 }
 
-/// Does the jobs while this node has the duty, until the store is closed or the lease is given back.
+/// Runs the jobs while this node holds the lease, until the store is closed or the lease is released.
 pub async fn run(core: Core, jobs: Vec<Job>, pulse: Pulse) {
     let holder = keyraft_crypto::random::uuid();
-    // They end with this value, also where this loop panics.
+    // Dropping this value aborts the jobs, also if this loop panics.
     let _work: JoinSet<()> = jobs.into_iter().map(|job| repeat(core.clone(), job)).collect();
     while !core.store.is_closed() && ask(&core, &holder).await {
         pulse.tick();
@@ -137,25 +136,25 @@ pub async fn run(core: Core, jobs: Vec<Job>, pulse: Pulse) {
     core.duty.set(None);
 }
 
-/// Asks for the lease, unless this node gave it back for good; says whether it did not.
+/// Tries to acquire or renew the lease. Returns `false` if this node has released it for good.
 async fn ask(core: &Core, holder: &str) -> bool {
     let is_over = core.duty.is_over.lock().await;
     if *is_over {
         return false;
     }
     let asked = Instant::now();
-    // An answer that comes after the lease has run out says nothing any more.
+    // A response that arrives after the lease's duration is meaningless.
     match tokio::time::timeout(SPAN, hold(&core.cluster, holder)).await {
         Ok(Ok(true)) => core.duty.set(Some(asked + SPAN)),
         Ok(Ok(false)) => core.duty.set(None),
-        // Whoever cannot reach the log keeps what it has until that runs out.
-        Ok(Err(error)) => tracing::debug!(%error, "the lease of the jobs was not prolonged"),
-        Err(_) => tracing::debug!("the lease of the jobs was not prolonged in time"),
+        // A node that cannot reach the Raft log keeps its lease until it expires.
+        Ok(Err(error)) => tracing::debug!(%error, "failed to renew the job lease"),
+        Err(_) => tracing::debug!("timed out renewing the job lease"),
     }
     true
 }
 
-/// Does the jobs of a node that is alone, until the store is closed: nobody else could, so nothing is written to say so.
+/// Runs the jobs of a standalone node until the store is closed. No other node could run them, so no lease is written.
 pub async fn run_alone(core: Core, jobs: Vec<Job>, pulse: Pulse) {
     let _work: JoinSet<()> = jobs.into_iter().map(|job| repeat(core.clone(), job)).collect();
     while !core.store.is_closed() {
@@ -166,8 +165,8 @@ pub async fn run_alone(core: Core, jobs: Vec<Job>, pulse: Pulse) {
     core.duty.set(None);
 }
 
-/// Takes or prolongs the lease where it is free or held already; says whether it is held. A lease of another node
-/// is left alone without a word to the log.
+/// Acquires a free lease or renews this node's own, and returns whether it is held. If another node holds it, nothing
+/// is written.
 async fn hold(cluster: &Cluster, holder: &str) -> Result<bool, keyraft_cluster::Error> {
     let view = cluster.view().await?;
     if view.lease(LEASE).is_some_and(|lease| lease.holder != holder && view.now() < lease.expires) {
@@ -181,9 +180,9 @@ async fn hold(cluster: &Cluster, holder: &str) -> Result<bool, keyraft_cluster::
     }
 }
 
-/// Gives the lease back early, for the next node to go on at once. This one takes it no more.
+/// Releases the lease early, so that another node can continue immediately. This node never acquires it again.
 pub async fn give_back(core: &Core) {
-    // Who waits for a log that does not answer keeps the lease until it runs out.
+    // If a request to the Raft log is stuck, the lease is kept until it expires.
     let Ok(mut is_over) = tokio::time::timeout(LOOK, core.duty.is_over.lock()).await else { return };
     *is_over = true;
     drop(is_over);
@@ -192,7 +191,7 @@ pub async fn give_back(core: &Core) {
     core.duty.set(None);
     let release = Command::ReleaseLease { job: LEASE.to_owned(), holder: lease.holder };
     if let Err(error) = core.cluster.write(release).await {
-        tracing::debug!(%error, "the lease of the jobs was not given back");
+        tracing::debug!(%error, "failed to release the job lease");
     }
 }
 
@@ -211,7 +210,7 @@ async fn repeat(core: Core, job: Job) {
         if !core.duty.is_held() {
             continue;
         }
-        // One that panics is tried again like one that fails.
+        // A round that panics is retried like one that fails.
         let round = std::panic::AssertUnwindSafe((job.round)(core.clone())).catch_unwind().await;
         let outcome = match round {
             Ok(Ok(())) => {
@@ -234,7 +233,7 @@ async fn repeat(core: Core, job: Job) {
                 "failed"
             }
             Err(_) => {
-                tracing::error!(job = job.name, "a job panicked");
+                tracing::error!(job = job.name, "background job panicked");
                 "panicked"
             }
         };
@@ -242,7 +241,7 @@ async fn repeat(core: Core, job: Job) {
     }
 }
 
-/// Rows of sessions deleted in one round, of each sixteenth.
+/// The most expired session rows that one round deletes from each sixteenth of the table.
 const REAPED: i64 = 500;
 
 async fn reap(core: Core) -> Result<(), Error> {
@@ -255,9 +254,9 @@ async fn reap(core: Core) -> Result<(), Error> {
 async fn sweep(core: Core) -> Result<(), Error> {
     let mut outcome = Ok(());
     for realm in keyraft_store::realms::list_doomed(&core.store).await? {
-        // One that fails each round must not keep those behind it for ever.
+        // A realm that fails in every round must not block the realms after it.
         if let Err(error) = keyraft_store::realms::sweep(&core.store, &realm).await {
-            tracing::debug!(%realm, %error, "a deleted realm was not swept");
+            tracing::debug!(%realm, %error, "failed to purge a deleted realm");
             outcome = Err(error.into());
         }
     }

@@ -14,10 +14,10 @@ use serde_json::{Map, Value};
 /// A JSON object that was read against a class.
 pub type Object = Map<String, Value>;
 
-/// Why a body was refused.
+/// The reason why a body was rejected.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// A member that its class does not have. Columns count bytes from 1, as Jackson does.
+    /// A field that its class does not have. Columns count bytes from 1, as in Jackson.
     #[error("unknown member {field:?} of {class} at line {line} column {column}")]
     Unrecognized {
         /// The class of the object.
@@ -29,7 +29,7 @@ pub enum Fault {
         /// The column at which reading stopped.
         column: usize,
     },
-    /// JSON, but not what the class takes.
+    /// Valid JSON of the wrong type.
     #[error("a value of the wrong type")]
     Mismatch,
     /// A number that its type cannot hold.
@@ -67,8 +67,8 @@ pub fn list(bytes: &[u8], element: &str) -> Result<Vec<Value>, Fault> {
     }
 }
 
-/// Reads an object of `class` whose unknown members are dropped, those of objects in it not: Keycloak's
-/// `client-scopes` reads so.
+/// Reads an object of `class` and drops its unknown top-level fields, as Keycloak's `client-scopes` does. Nested
+/// objects stay strict.
 ///
 /// # Errors
 /// The first fault in reading order.
@@ -92,8 +92,8 @@ fn read(bytes: &[u8], shape: &str) -> Result<Value, Fault> {
     scan::Scanner::strict(bytes).document(&shape::parse(shape).ok_or(Fault::Mismatch)?)
 }
 
-/// A body as its class has it: members in their order, those that are nothing left out; `change` sees the members of
-/// each object with its class before they are ordered.
+/// Returns a body with its fields in the order of its class and without nulls. `change` is called with each object's
+/// class and fields before they are ordered.
 pub fn ordered(body: &Value, class: &str, change: &mut dyn FnMut(&str, &mut Map<String, Value>)) -> Value {
     shape::parse(class).map_or(Value::Null, |shape| shape::ordered(body, &shape, change))
 }

@@ -1,30 +1,30 @@
-//! Replaces the keys that a realm signs with, once they have signed long enough.
+//! Rotates a realm's signing keys after a configured period.
 //!
-//! Keycloak has nothing like it, so a realm has to ask for it, with the attribute [`DAYS`]. A key that was replaced turns
-//! passive: for as long again it verifies what it signed, and then it goes. Secrets stay, because offline tokens and sealed
-//! links hang on them; so does a key that somebody brought, because others may know it by heart.
+//! Keycloak has no such feature, so a realm opts in with the attribute [`DAYS`]. A replaced key becomes passive,
+//! verifies for one more period, and is then deleted. Secrets are not rotated, because offline tokens and emailed links
+//! depend on them. Nor are imported keys, because applications may have pinned them.
 
 use keyraft_model::{Component, DurationMs, Realm, UnixMs, component::KEY_PROVIDER, realm_attribute};
 use keyraft_store::{Error as StoreError, Versioned, components};
 
 use crate::{Core, Error, components::keys, overlay::invalid};
 
-/// The realm attribute that says after how many days a key is replaced. Without it none is.
+/// The realm attribute with the rotation period in days. Without it, keys are not rotated.
 pub(crate) const DAYS: &str = realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS;
 
-/// Since when a key signs no more because another took its place, in Unix milliseconds: a member of its configuration.
+/// The configuration key with the time at which rotation made a key passive, in Unix milliseconds.
 const PASSIVE_SINCE: &str = "keyraft.passiveSince";
 
-/// Providers whose keys are made here, and verify what they sign in public.
+/// The providers of generated asymmetric signing keys.
 const SIGNERS: [&str; 3] = ["rsa-generated", "ecdsa-generated", "eddsa-generated"];
 
 /// The longest period, in days: ten years, which is how long a key's certificate lasts.
 const MOST_DAYS: i64 = 3_650;
 
-/// For how long a key signs, and then verifies; `None` where the realm does not ask for it.
+/// Returns the time for which a key signs and then verifies, or `None` if rotation is off.
 ///
 /// # Errors
-/// [`Error::Invalid`] for what is no number of days.
+/// [`Error::Invalid`] if the attribute is not a valid number of days.
 pub(crate) fn period(realm: &Realm) -> Result<Option<DurationMs>, Error> {
     let Some(text) = realm.attributes.get(DAYS).map(|text| text.trim()).filter(|text| !text.is_empty())
     else {
@@ -36,12 +36,12 @@ pub(crate) fn period(realm: &Realm) -> Result<Option<DurationMs>, Error> {
     }
 }
 
-/// What is due among the keys of a realm.
+/// The keys of a realm that are due for rotation or deletion.
 #[derive(Debug, Default)]
 struct Due<'a> {
-    /// Have signed for a whole period.
+    /// Keys that have signed for a whole period.
     to_replace: Vec<&'a Versioned<Component>>,
-    /// Were replaced a whole period ago.
+    /// Keys that were replaced a whole period ago.
     to_delete: Vec<&'a Versioned<Component>>,
 }
 
@@ -55,7 +55,7 @@ impl<'a> Due<'a> {
             if !is_signer || !is("enabled") {
                 continue;
             }
-            // The first version of a row is the time at which it came, in milliseconds, and each change adds one.
+            // A row's first version is its creation time in milliseconds, and each change adds one.
             let active_since = Some(UnixMs(key.ver)).filter(|_| is("active"));
             let passive_since =
                 || key.value.config(PASSIVE_SINCE).and_then(|since| since.parse().ok()).map(UnixMs);
@@ -63,7 +63,7 @@ impl<'a> Due<'a> {
             if active_since.is_some_and(is_over) {
                 due.to_replace.push(key);
             } else if active_since.is_none() && passive_since().is_some_and(is_over) {
-                // One that an administrator made passive is his to delete.
+                // A key that an administrator made passive is never deleted automatically.
                 due.to_delete.push(key);
             }
         }
@@ -75,7 +75,7 @@ impl<'a> Due<'a> {
     }
 }
 
-/// Replaces and deletes the keys of all realms that are due. What fails in one realm does not keep the others waiting.
+/// Replaces and deletes the due keys of all realms. A failure in one realm does not block the others.
 pub(crate) async fn round(core: Core) -> Result<(), Error> {
     let now = core.cluster.view().await?.now();
     let mut done = Ok(());
@@ -92,8 +92,8 @@ async fn rotate(core: &Core, realm: &Realm, now: UnixMs) -> Result<(), Error> {
     if due.is_nothing() { Ok(()) } else { carry_out(core, realm, &due, now).await }
 }
 
-/// Does what is due in one transaction, unless one of these keys has changed since it was read: then another node did the
-/// same a moment earlier, or an administrator was at work, and the next round looks again.
+/// Applies the due changes in one transaction. If another node or an administrator has changed one of the keys since it
+/// was read, nothing is written and the next round checks again.
 async fn carry_out(core: &Core, realm: &Realm, due: &Due<'_>, now: UnixMs) -> Result<(), Error> {
     let mut successors = Vec::with_capacity(due.to_replace.len());
     for key in &due.to_replace {
@@ -107,7 +107,7 @@ async fn carry_out(core: &Core, realm: &Realm, due: &Due<'_>, now: UnixMs) -> Re
                 components::insert(&tx, of, successor).await?;
             }
             for key in &due.to_delete {
-                // Its version is compared as well: it may have been made active again.
+                // Check its version too: it may have been activated again.
                 components::update(&tx, of, &key.value, key.ver).await?;
                 components::delete(&tx, of, &key.value.id).await?;
             }
@@ -120,10 +120,10 @@ async fn carry_out(core: &Core, realm: &Realm, due: &Due<'_>, now: UnixMs) -> Re
     }
     for (key, successor) in replaced {
         let (realm, key, successor) = (&realm.realm, &key.value.id, &successor.id);
-        tracing::info!(%realm, %key, %successor, "a signing key was replaced; it goes on verifying");
+        tracing::info!(%realm, %key, %successor, "rotated a signing key; the old key still verifies");
     }
     for key in &due.to_delete {
-        tracing::info!(realm = %realm.realm, key = %key.value.id, "a signing key that was replaced long ago is gone");
+        tracing::info!(realm = %realm.realm, key = %key.value.id, "deleted a rotated signing key");
     }
     Ok(())
 }

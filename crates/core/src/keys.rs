@@ -1,7 +1,7 @@
-//! A realm's keys, parsed once: which signs, which still verify, what the world is shown.
+//! A realm's parsed keys: the active signing keys, the verification keys and the public JWK Set.
 //!
-//! Keys are components, as in Keycloak. `enabled` off: not used at all. `active` off (passive): verifies
-//! what it signed before, and signs nothing new. The highest `priority` of an algorithm signs.
+//! Keys are components, as in Keycloak. A key that is not `enabled` is unused. One that is not `active` (passive)
+//! verifies but does not sign. The key with the highest `priority` for an algorithm signs.
 
 use bytes::Bytes;
 use keyraft_crypto::keys::{Algorithm, Jwk, KeyMaterial, SigningKey, VerifyingKey};
@@ -15,7 +15,7 @@ pub struct RealmKey {
     pub component: Component,
     /// Its id in tokens.
     pub kid: String,
-    /// Higher signs first.
+    /// Its priority; the highest signs.
     pub priority: i64,
     /// Whether it is used at all.
     pub enabled: bool,
@@ -44,7 +44,7 @@ struct JwkSet {
 
 impl JwkSet {
     fn to_text(&self) -> Bytes {
-        serde_json::to_vec(self).expect("a JWK is text members and no more").into()
+        serde_json::to_vec(self).expect("a JWK has only string fields").into()
     }
 }
 
@@ -55,8 +55,8 @@ impl Default for KeyRing {
 }
 
 impl KeyRing {
-    /// Parses the key components of a realm. A component that holds no usable key is left out and logged:
-    /// one bad key must not take the realm away.
+    /// Parses a realm's key components. One without a usable key is logged and skipped, so that it cannot take the
+    /// realm down.
     pub fn new<'a>(components: impl IntoIterator<Item = &'a Component>) -> Self {
         let mut keys: Vec<_> = components
             .into_iter()
@@ -69,7 +69,7 @@ impl KeyRing {
                 }
             })
             .collect();
-        // Of equal priority, keys that sign come before those that encrypt, as people expect them in the JWK Set.
+        // At equal priority, signing keys come before encryption keys, the usual order in a JWK Set.
         keys.sort_by(|a, b| {
             let kind = a.signing.is_none().cmp(&b.signing.is_none());
             b.priority.cmp(&a.priority).then(kind).then_with(|| a.component.id.cmp(&b.component.id))
@@ -105,7 +105,7 @@ impl KeyRing {
         enabled.filter_map(|key| key.signing.as_ref()).map(SigningKey::verifying_key)
     }
 
-    /// The public keys as the text of a JWK Set (RFC 7517 section 5), written once.
+    /// Returns the public keys as a JWK Set (RFC 7517 section 5), which is serialized only once.
     pub fn key_set(&self) -> Bytes {
         self.key_set.clone()
     }

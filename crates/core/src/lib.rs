@@ -1,8 +1,9 @@
-//! Does things to identities: the operations every protocol and console share.
+//! Implements the operations on realms, clients, users and sessions that all protocols and interfaces share.
 //!
-//! A [`Core`] holds the store, the session maps, the keys and the caches; the files of this room are what
-//! can be done with them. Reads go through the caches, which believe the cluster's log; writes go to the store in
-//! transactions, and the log is told what they changed. This room knows no HTTP and no protocol: its [`Error`] has no public face.
+//! A [`Core`] holds the store, the replicated session maps, the keys and the caches, and the modules add its
+//! operations. Reads go through the caches, which the Raft log invalidates. Writes are database transactions whose
+//! changes are then published to the log. This crate is independent of HTTP and of any protocol: each caller maps
+//! [`Error`] to its own response.
 
 pub mod abuse_limits;
 pub mod action_tokens;
@@ -40,7 +41,7 @@ pub mod federation;
 pub mod flows;
 pub mod group_index;
 pub mod groups;
-pub mod image;
+pub mod realm_data;
 mod impersonation;
 pub mod import;
 pub mod initial_access;
@@ -107,41 +108,41 @@ use crate::{
     peers::Peers, sessions::Sessions,
 };
 
-/// Everything that operations need. Cheap to clone: one for the whole server.
+/// The shared state of all operations. There is one per server, and it is cheap to clone.
 #[derive(Clone)]
 pub struct Core(Arc<Parts>);
 
 /// See [`Core`].
 pub struct Parts {
-    /// What must survive everything.
+    /// The SQL database.
     pub store: Db,
-    /// What must survive a node: sessions, codes, markers.
+    /// The replicated state: sessions, authorization codes and single-use markers.
     pub sessions: Sessions,
-    /// The node's part of the cluster, for health and metrics.
+    /// This node's cluster handle, for health and metrics.
     pub cluster: Cluster,
     /// Hashes and checks passwords, a bounded number at a time.
     pub hasher: Hasher,
-    /// The data keys: what is sealed outside the store is sealed under keys derived from these.
+    /// The data keys, from which the keys for encryption outside the store are derived.
     pub keys: DataKeys,
-    /// Where events go.
+    /// The event sink.
     pub events: Events,
-    /// Fetches URLs that others chose.
+    /// The HTTP client for outbound requests.
     pub outbound: Outbound,
-    /// Sends mail.
+    /// The SMTP client.
     pub mail: Mailer,
-    /// Copies in memory.
+    /// The in-memory caches.
     pub caches: Arc<Caches>,
-    /// Sealed copies on disk.
+    /// The encrypted disk cache.
     pub(crate) copies: Copies,
     /// The writers that wait for the disk cache.
     pub(crate) writers: Arc<copies::fill::Writers>,
     /// The running loads of realms, clients and users.
     pub(crate) loads: load::Running,
-    /// The other members, who have copies too.
+    /// The other members, whose disk caches can be queried.
     pub(crate) peers: Peers,
-    /// What the log says of changed entities.
+    /// The entity changes in the Raft log.
     pub(crate) log: Log,
-    /// Whether this node does the jobs.
+    /// This node's state of the job lease.
     pub(crate) duty: Duty,
     /// This node's side of the abuse limit counters.
     pub(crate) abuse_counters: abuse_limits::Counters,
@@ -152,12 +153,12 @@ pub struct Parts {
 }
 
 impl Core {
-    /// Puts the operations together without copies on disk: for tests, and for commands that do not serve.
+    /// Creates a core without a disk cache, for tests and for commands that do not serve requests.
     pub fn new(store: Db, cluster: Cluster, hasher: Hasher, keys: DataKeys, outbound: Outbound) -> Self {
         Self::with_copies(store, cluster, hasher, keys, outbound, Copies::nowhere())
     }
 
-    /// Puts the operations together. What the store commits is told to the log from then on.
+    /// Creates a core. From then on, the store's commits are published to the Raft log.
     pub fn with_copies(
         store: Db,
         cluster: Cluster,

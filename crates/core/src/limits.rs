@@ -1,11 +1,11 @@
-//! How long sessions and tokens may live: the realm's settings and the client's own, whichever is shorter.
+//! Computes the lifespans of sessions and tokens from the realm's and the client's settings, whichever are shorter.
 //!
-//! All of it is arithmetic on settings; nothing here reads a clock or a session map.
+//! These are pure functions: none reads a clock or a session map.
 
 use keyraft_cluster::session::{ClientSession, Kind, Limits, UserSession};
 use keyraft_model::{Client, DurationMs, Realm, UnixMs, client_attribute};
 
-/// The limits of a user session by the realm's present settings.
+/// Returns the limits of a user session under the realm's current settings.
 pub fn of_session(realm: &Realm, kind: Kind, remembered: bool) -> Limits {
     match kind {
         Kind::Online => {
@@ -20,8 +20,8 @@ pub fn of_session(realm: &Realm, kind: Kind, remembered: bool) -> Limits {
     }
 }
 
-/// The limits of a client session, beside those of its user session: the client's attribute, else the
-/// realm's setting; 0 says nothing.
+/// Returns the limits of a client session, which apply in addition to its user session's: the client's attribute, or
+/// else the realm's setting. 0 means unset.
 pub fn of_client_session(realm: &Realm, client: &Client, kind: Kind) -> Limits {
     let pick = |attribute: &str, realm_secs: i64| {
         let secs = client.attribute_number(attribute).filter(|secs| *secs > 0).unwrap_or(realm_secs);
@@ -33,7 +33,7 @@ pub fn of_client_session(realm: &Realm, client: &Client, kind: Kind) -> Limits {
             idle: pick(client_attribute::SESSION_IDLE_TIMEOUT, realm.client_session_idle_timeout),
         },
         Kind::Offline => Limits {
-            // The realm's switch is for the realm's setting: a client's own holds without it.
+            // The realm's boolean applies only to the realm's setting. A client's own maximum applies without it.
             max: pick(
                 client_attribute::OFFLINE_SESSION_MAX_LIFESPAN,
                 if realm.offline_session_max_lifespan_enabled {
@@ -50,20 +50,21 @@ pub fn of_client_session(realm: &Realm, client: &Client, kind: Kind) -> Limits {
     }
 }
 
-/// Whether a session holds the limits that realm and client have now. Longer ones count for it only once it does.
+/// Whether a session's stored limits equal the current ones of its realm and client. Longer limits apply only once they
+/// are stored.
 pub fn are_present(realm: &Realm, client: Option<&Client>, session: &UserSession) -> bool {
     let held = client.and_then(|client| Some((client, session.clients.get(&client.id)?)));
     session.limits == of_session(realm, session.kind, session.remember_me)
         && held.is_none_or(|(client, held)| held.limits == of_client_session(realm, client, session.kind))
 }
 
-/// When a user session ends by the realm's *present* limits; the earlier of that and what was computed.
+/// Returns the end of a user session: the earlier of its stored expiry and the one under the realm's *current* limits.
 pub fn session_end(realm: &Realm, session: &UserSession) -> UnixMs {
     let present = of_session(realm, session.kind, session.remember_me);
     session.expires.min(present.end(session.started, session.last_use))
 }
 
-/// When a client session ends by the present limits of realm and client.
+/// Returns the end of a client session under the current limits of realm and client.
 pub fn client_session_end(
     realm: &Realm,
     client: &Client,
@@ -74,7 +75,7 @@ pub fn client_session_end(
     session_end(realm, session).min(present.end(held.started, held.last_use))
 }
 
-/// The latest end that no use of the session can move: `None` where nothing limits it.
+/// Returns the absolute end of a session, which no use extends, or `None` if there is no maximum.
 fn hard_end(realm: &Realm, client: &Client, session: &UserSession, held: &ClientSession) -> Option<UnixMs> {
     let of_user =
         of_session(realm, session.kind, session.remember_me).max.map(|max| session.started.plus(max));
@@ -82,7 +83,7 @@ fn hard_end(realm: &Realm, client: &Client, session: &UserSession, held: &Client
     [of_user, of_client].into_iter().flatten().min()
 }
 
-/// When an access token issued `now` expires: its lifespan, capped by what is left of the session.
+/// Returns the expiry of an access token issued `now`: its lifespan, capped by the session's remaining time.
 pub fn access_token_end(
     realm: &Realm,
     client: &Client,
@@ -95,7 +96,7 @@ pub fn access_token_end(
     capped(lifespan, realm, client, session, now)
 }
 
-/// When a token issued `now` by the implicit flow expires. No client has a lifespan of its own for these.
+/// Returns the expiry of a token issued `now` by the implicit flow. Clients cannot override this lifespan.
 pub fn implicit_token_end(
     realm: &Realm,
     client: &Client,
@@ -105,7 +106,7 @@ pub fn implicit_token_end(
     capped(realm.access_token_lifespan_for_implicit_flow, realm, client, session, now)
 }
 
-/// `lifespan` in seconds after `now`, or the end of the session if that comes first.
+/// Returns the time `lifespan` seconds after `now`, or the end of the session if that comes first.
 fn capped(
     lifespan: i64,
     realm: &Realm,
@@ -116,17 +117,17 @@ fn capped(
     let left = if let Some((session, held)) = session {
         hard_end(realm, client, session, held)
     } else {
-        // A token without a session lasts no longer than one that began with it.
+        // A token without a session lasts no longer than a session that started with it would.
         let maxima = [of_session(realm, Kind::Online, false), of_client_session(realm, client, Kind::Online)];
         maxima.into_iter().filter_map(|limits| limits.max).min().map(|max| now.plus(max))
     };
-    // Keycloak: -1 means "as long as a session in a browser may last".
+    // As in Keycloak, -1 means the maximum lifespan of an SSO session.
     let longest = realm.session_max(session.is_some_and(|(session, _)| session.remember_me));
     let end = now.plus(if lifespan < 0 { longest } else { DurationMs::from_secs(lifespan) });
     left.map_or(end, |left| end.min(left))
 }
 
-/// When a refresh token issued `now` expires; `None` for an offline token without a maximum.
+/// Returns the expiry of a refresh token issued `now`, or `None` for an offline token without a maximum.
 pub fn refresh_token_end(
     realm: &Realm,
     client: &Client,

@@ -1,7 +1,7 @@
-//! Which accounts elsewhere users are linked with.
+//! Manages federated identities: the links between users and their accounts at identity providers.
 //!
-//! A link is a way in: whoever signs in there is the user here. So linking asks for all the authority that the user
-//! has, as a new password does.
+//! The owner of the linked account can sign in as the user. Like setting a password, adding a link therefore requires
+//! all of the user's permissions.
 
 use keyraft_model::{FederatedIdentity, Operation, User, UserId};
 use keyraft_store::users;
@@ -14,7 +14,7 @@ use crate::{
     input::Input,
 };
 
-/// Users whose links are removed in one transaction.
+/// The number of users whose federated identities are removed in one transaction.
 const BATCH: i64 = 200;
 
 /// The input for linking a user to an account at an identity provider.
@@ -113,7 +113,8 @@ impl Core {
         self.change_user_audited(&audit, realm, id, |user| user.remove_federated_identity(provider)).await
     }
 
-    /// Users who are linked with a provider (empty: any), as who is `subject` there (empty: anybody).
+    /// Returns the users with a federated identity at `provider` and the remote id `subject`. An empty string matches
+    /// any.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -124,10 +125,10 @@ impl Core {
         subject: &str,
         max: i64,
     ) -> Result<Vec<UserId>, Error> {
-        Ok(users::links::linked(&self.store, &realm.realm.id, provider, subject, max).await?)
+        Ok(users::federated_identities::linked(&self.store, &realm.realm.id, provider, subject, max).await?)
     }
 
-    /// Ends every link with a provider.
+    /// Removes all federated identities at an identity provider.
     pub(crate) async fn unlink_all(&self, realm: &RealmView, provider: &str) -> Result<(), Error> {
         loop {
             let linked = self.linked_users(realm, provider, "", BATCH).await?;

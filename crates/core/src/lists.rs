@@ -1,4 +1,4 @@
-//! Lists of what a realm has, for administrators: pages straight from the store, never from a cache.
+//! Lists a realm's entities for the admin API. Pages are read from the database, never from a cache.
 
 use std::collections::HashSet;
 
@@ -142,7 +142,7 @@ impl Core {
         Ok(credentials::holders(&self.store, &realm.realm.id, credential_type::OTP, &ids).await?)
     }
 
-    /// A page of clients by `client_id`; those that contain `search`, case ignored.
+    /// Returns a page of clients sorted by `client_id`, optionally only those that contain `search`, ignoring case.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -156,7 +156,7 @@ impl Core {
         Ok(values(clients::list(&self.store, &realm.realm.id, search, first, max).await?))
     }
 
-    /// The clients that everybody is shown among his applications.
+    /// Returns the clients that every user's list of applications shows (`alwaysDisplayInConsole`).
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -164,7 +164,7 @@ impl Core {
         Ok(clients::always_shown(&self.store, realm).await?)
     }
 
-    /// The ids of the flows, for browsers and for the password grant, that clients have in place of the realm's.
+    /// Returns the ids of the browser and direct grant flows that clients use as overrides.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -172,7 +172,7 @@ impl Core {
         Ok(clients::own_flows(&self.store, realm).await?)
     }
 
-    /// The `client_id` of each of these clients that is still there.
+    /// Returns the `client_id` of each of these clients that still exists.
     ///
     /// # Errors
     /// [`Error::Unavailable`].

@@ -42,7 +42,7 @@ impl Core {
         .await
     }
 
-    /// Removes a text.
+    /// Removes one localization text.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`].
@@ -63,7 +63,7 @@ impl Core {
         .await
     }
 
-    /// Removes the texts of a locale.
+    /// Removes all localization texts of a locale.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`].

@@ -1,4 +1,4 @@
-//! The cluster's log as the caches know it: which entities changed, numbered.
+//! Publishes entity changes to the Raft log, and reads them back as cache invalidations.
 
 use std::time::Duration;
 
@@ -11,12 +11,12 @@ use keyraft_store::{Change, changes::Kind};
 
 use crate::cache::ledger::{Changed, Ledger};
 
-/// Changes of one entry of the log.
+/// The most changes in one log entry.
 const AT_ONCE: usize = 200;
-/// A member that says nothing for so long serves nothing either.
+/// A member that has been silent for this long no longer serves requests.
 const SILENT: Duration = Duration::from_millis(1_500);
 
-/// See the head of this file.
+/// The entity changes in the Raft log.
 #[derive(Clone, Debug)]
 pub(crate) struct Log(Cluster);
 
@@ -25,7 +25,7 @@ impl Log {
         Self(cluster)
     }
 
-    /// Tells what changed; answers when the log has it and this node has applied it.
+    /// Publishes changes. Returns once they are committed and this node has applied them.
     pub(crate) async fn tell(&self, changes: &[Change]) -> Result<(), keyraft_cluster::Error> {
         for changes in changes.chunks(AT_ONCE) {
             let entries = changes.iter().map(entry).collect();
@@ -35,13 +35,13 @@ impl Log {
         Ok(())
     }
 
-    /// Whether that change or a later one of the same entity was told and is applied here.
+    /// Whether this node has applied that change or a later one of the same entity.
     pub(crate) fn knows(&self, change: &Change) -> bool {
         let told = self.0.change_of(change.kind.as_str(), &change.realm.as_str().into(), &change.entity);
         told.is_some_and(|told| told.ver >= change.ver)
     }
 
-    /// Waits until each member has applied what was told before this call, or has been silent for 1.5 s.
+    /// Waits until each member has applied all changes published before this call, or has been silent for 1.5 s.
     pub(crate) async fn applied_everywhere(&self) {
         self.0.applied_everywhere(SILENT).await;
     }

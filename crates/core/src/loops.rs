@@ -1,8 +1,8 @@
-//! Work in the background that must never end: begun again after a panic, and seen to go on.
+//! Supervises background tasks: restarts them after a panic and checks that they make progress.
 //!
-//! A loop says at the end of each round that it ticked. One that has said nothing for [`SILENCE`] makes its node not
-//! live, so that somebody starts it anew. What a loop waits for (a database that is away, a cluster without a leader)
-//! must therefore end in a bounded time: neither is mended by a restart.
+//! A task sends a heartbeat at the end of each round. One that has sent none for [`SILENCE`] fails the node's liveness
+//! check, so that the node is restarted. A task must therefore bound its waits for an unavailable database or a
+//! leaderless cluster, which a restart would not fix.
 
 use std::{
     panic::AssertUnwindSafe,
@@ -13,16 +13,16 @@ use std::{
 use futures::FutureExt as _;
 use tokio::time::Instant;
 
-/// How long a loop may be silent. A statement may take half a minute, and a round has several.
+/// The longest allowed time between heartbeats. A statement may take 30 s, and a round has several.
 pub const SILENCE: Duration = Duration::from_mins(5);
-/// How long after a panic a loop begins again.
+/// The delay before a task is restarted after a panic.
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// The loops of a process. Clones share them.
+/// The supervised tasks of a process. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub struct Loops(Arc<Mutex<Vec<Pulse>>>);
 
-/// What a loop ticks with.
+/// The handle with which a task reports progress.
 #[derive(Clone, Debug)]
 pub struct Pulse {
     name: &'static str,
@@ -30,12 +30,12 @@ pub struct Pulse {
 }
 
 impl Pulse {
-    /// Of a loop that begins now and that nobody watches.
+    /// Creates a heartbeat that starts now and is not supervised.
     pub fn new(name: &'static str) -> Self {
         Self { name, last: Arc::new(Mutex::new(Instant::now())) }
     }
 
-    /// A round is done.
+    /// Records the end of a round.
     pub fn tick(&self) {
         *lock(&self.last) = Instant::now();
     }
@@ -46,7 +46,7 @@ impl Pulse {
 }
 
 impl Loops {
-    /// Runs `work` until it returns. After a panic it begins anew, with nothing of what it knew.
+    /// Runs `work` until it returns. After a panic it is restarted with fresh state.
     pub fn start<Work, Running>(&self, name: &'static str, work: Work)
     where
         Work: Fn(Pulse) -> Running + Send + Sync + 'static,
@@ -58,19 +58,19 @@ impl Loops {
             let once = async || work(pulse.clone()).await;
             while AssertUnwindSafe(once()).catch_unwind().await.is_err() {
                 metrics::counter!("keyraft_loop_panics_total", "loop" => name).increment(1);
-                tracing::error!(name, "work in the background panicked; it begins again");
+                tracing::error!(name, "background task panicked; restarting it");
                 tokio::time::sleep(AGAIN).await;
             }
             lock(&loops.0).retain(|other| !Arc::ptr_eq(&other.last, &pulse.last));
         });
     }
 
-    /// A loop that has been silent for too long.
+    /// Returns the name of a task whose heartbeat has timed out.
     pub fn silent(&self) -> Option<&'static str> {
         lock(&self.0).iter().find(|pulse| pulse.silent_for() > SILENCE).map(|pulse| pulse.name)
     }
 
-    /// Publishes how long each loop has been silent.
+    /// Publishes the time since each task's last heartbeat as a metric.
     pub fn publish(&self) {
         for pulse in lock(&self.0).iter() {
             metrics::gauge!("keyraft_loop_silent_seconds", "loop" => pulse.name).set(pulse.silent_for());

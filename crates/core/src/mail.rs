@@ -1,8 +1,7 @@
-//! Mail to people: one message at a time through the realm's own SMTP server (`smtpServer`).
+//! Sends email through a realm's SMTP server (`smtpServer`), one message per connection.
 //!
-//! Text that others chose reaches a header only where it can break out of none; a message takes at most
-//! [`DEADLINE`], and only so many are on their way. The server's password is never logged, nor is what a
-//! message says: its links sign people in.
+//! Untrusted text is checked for header injection. A message takes at most [`DEADLINE`], and the number in flight is
+//! bounded. Neither the server's password nor a message's content is logged, because its links sign users in.
 
 mod connect;
 mod permits;
@@ -27,13 +26,14 @@ use crate::{
     outbound::{Egress, Guard},
 };
 
-/// How long the whole conversation about one message may take.
+/// The timeout of the whole SMTP conversation for one message.
 pub const DEADLINE: Duration = Duration::from_secs(20);
 
-/// Settings that say to whom a server's secrets go, and how well they are hidden on their way.
+/// The settings that determine where the SMTP secrets are sent and how they are protected in transit.
 const RECEIVER: [&str; 7] = ["host", "port", "user", "ssl", "starttls", "authType", "authTokenUrl"];
 
-/// Whether two `smtpServer` settings are of one server and user, so that secrets of one may go to the other.
+/// Whether two `smtpServer` settings have the same server and user, so that the secrets of one may be used with the
+/// other.
 pub fn is_same_server(one: &Attributes, other: &Attributes) -> bool {
     let said = |of: &Attributes, name: &str| {
         of.get(name).filter(|text| !text.is_empty() && *text != "false").cloned().unwrap_or_default()
@@ -41,16 +41,16 @@ pub fn is_same_server(one: &Attributes, other: &Attributes) -> bool {
     RECEIVER.iter().all(|name| said(one, name) == said(other, name))
 }
 
-/// What a message says, in both ways.
+/// An email with a plain text and an HTML body.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Message {
-    /// The address that it goes to.
+    /// The recipient's email address.
     pub to: String,
-    /// What it is about.
+    /// The subject.
     pub subject: String,
-    /// For readers without HTML.
+    /// The plain text body.
     pub text: String,
-    /// For the others: whole, and escaped where it holds what others chose.
+    /// The complete HTML body, with untrusted text escaped.
     pub html: String,
 }
 
@@ -60,31 +60,31 @@ impl fmt::Debug for Message {
     }
 }
 
-/// Why a message was not sent. Its text is what the original tells an administrator.
+/// The reason why a message was not sent. The texts are those that Keycloak shows an administrator.
 #[derive(Debug, thiserror::Error)]
 pub enum MailError {
-    /// The realm names no sender, or one that cannot be.
+    /// The realm's sender address is missing or invalid.
     #[error(
         "Invalid sender address '{0}'. If the address contains UTF-8 characters in the local part please ensure \
          the SMTP server supports the SMTPUTF8 extension and enable 'Allow UTF-8' in the email realm configuration."
     )]
     Sender(String),
-    /// The receiver's address cannot be one.
+    /// The recipient's address is invalid.
     #[error(
         "Invalid recipient address. If the address contains UTF-8 characters in the local part please ensure the \
          SMTP server supports the SMTPUTF8 extension and enable 'Allow UTF-8' in the email realm configuration."
     )]
     Recipient,
-    /// Text that would be a header and holds control characters.
+    /// A header value contains control characters.
     #[error("The {0} holds characters that a mail header may not have.")]
     Header(&'static str),
-    /// A setting that this release does not have.
+    /// A setting is not supported in this release.
     #[error("{0} is not part of this release.")]
     NotBuilt(String),
-    /// A setting that says nothing usable.
+    /// A setting is invalid.
     #[error("The setting '{0}' of the email realm configuration is not valid.")]
     Setting(&'static str),
-    /// Too many messages are on their way already.
+    /// Too many messages are in flight.
     #[error("Too many messages are on their way.")]
     Busy,
     /// The server is unreachable, has a forbidden IP address, rejects the message or takes too long.
@@ -141,8 +141,8 @@ impl Mailer {
             };
             span.record("otel.status_code", "error");
             let reason =
-                error.as_deref().map_or_else(|| "no answer in time".to_owned(), |error| chain(error));
-            tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "a message was not sent");
+                error.as_deref().map_or_else(|| "timed out".to_owned(), |error| chain(error));
+            tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "failed to send email");
             Err(MailError::Transport(error))
         })
     }
@@ -164,7 +164,7 @@ impl Core {
     }
 }
 
-/// What goes over the wire: who to, and the message with its headers.
+/// Builds the envelope and the encoded message.
 fn compose(smtp: &Smtp, message: &Message) -> Result<(Envelope, Vec<u8>), MailError> {
     header("subject", &message.subject)?;
     let to = smtp::address(&message.to, smtp.allows_utf8()).ok_or(MailError::Recipient)?;
@@ -184,7 +184,7 @@ fn compose(smtp: &Smtp, message: &Message) -> Result<(Envelope, Vec<u8>), MailEr
     Ok((envelope, formatted))
 }
 
-/// Refuses what would end a header and begin another one (CWE-93).
+/// Rejects a value that would allow header injection (CWE-93).
 fn header(name: &'static str, text: &str) -> Result<(), MailError> {
     if text.chars().any(char::is_control) { Err(MailError::Header(name)) } else { Ok(()) }
 }

@@ -1,7 +1,7 @@
 //! Protocol mappers of clients and client scopes.
 //!
-//! A mapper that puts a fixed role into tokens gives that role to everybody who signs in: it may name only
-//! roles that its maker may give.
+//! A mapper that puts a fixed role into tokens grants it to every user who signs in, so it may name only roles that its
+//! creator may grant.
 
 pub mod bounds;
 pub mod pairwise;
@@ -18,7 +18,7 @@ use crate::{
     settings::mappers::MAPPERS,
 };
 
-/// The mapper types that this server knows, those of other protocols included for what an import brings.
+/// The known mapper types, including those of other protocols, which imports may contain.
 pub const TYPES: &[&str] = &{
     let mut ids = [""; MAPPERS.len()];
     let mut index = 0;
@@ -45,7 +45,7 @@ pub fn blocks_tokens(mapper: &ProtocolMapper) -> bool {
         }
 }
 
-/// What a mapper belongs to.
+/// The owner of a mapper.
 #[derive(Clone, Debug)]
 pub enum MapperOwner {
     /// A client.
@@ -264,7 +264,7 @@ impl Core {
             config.merge_dropping_empty(&mut mapper.config);
         }
         if mapper.protocol_mapper == pairwise::KIND && mapper.config(pairwise::SALT).is_none() {
-            // Another salt makes everybody a stranger to the client.
+            // Keep the salt: a new one would change every user's pairwise subject.
             mapper
                 .config
                 .extend(was.get(pairwise::SALT).map(|salt| (pairwise::SALT.to_owned(), salt.clone())));
@@ -276,7 +276,8 @@ impl Core {
         self.change_mappers(&audit, realm, owner, |mappers| {
             let stored = mappers.iter_mut().find(|stored| stored.id == id);
             let stored = stored.ok_or(Error::NotFound("protocol mapper"))?;
-            // Whole as it was judged: with another type the same configuration may give a role.
+            // Store type and configuration as they were checked together: with another type, the same configuration may
+            // grant a role.
             stored.protocol_mapper.clone_from(&mapper.protocol_mapper);
             stored.config.clone_from(&mapper.config);
             Ok(())
@@ -324,7 +325,7 @@ impl Core {
         }
     }
 
-    /// Refuses pairwise subjects for a client of no sector.
+    /// Rejects a pairwise subject mapper for a client without a sector.
     async fn check_owner(
         &self,
         realm: &RealmView,
@@ -354,7 +355,7 @@ impl Core {
         }
     }
 
-    /// Refuses a mapper that puts a role into tokens which its maker may not give, or is too large to run.
+    /// Rejects a mapper that puts a role into tokens that the caller may not grant, or that is too large to run.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Invalid`].
@@ -377,7 +378,7 @@ impl Core {
         Ok(())
     }
 
-    /// The role that `name` or `client.name` means. A client id may hold dots, so each is tried.
+    /// Resolves `name` or `client.name` to a role. A client id may contain dots, so each split is tried.
     pub(crate) async fn role_by_spelling(
         &self,
         realm: &RealmView,
@@ -394,7 +395,7 @@ impl Core {
     }
 }
 
-/// Roles that a mapper puts into tokens by name: fixed ones, and what it renames others to.
+/// Returns the role names that a mapper puts into tokens: hardcoded roles and the targets of renamings.
 fn roles_named(mapper: &ProtocolMapper) -> impl Iterator<Item = &str> {
     let member = match mapper.protocol_mapper.as_str() {
         "oidc-hardcoded-role-mapper" | "saml-hardcode-role-mapper" => Some("role"),

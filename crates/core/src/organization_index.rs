@@ -1,4 +1,4 @@
-//! The organizations of a realm as one index.
+//! Indexes a realm's organizations by id, alias and name.
 
 use std::collections::HashMap;
 
@@ -26,23 +26,23 @@ impl Organizations {
         self.all.iter()
     }
 
-    /// The organization of that id.
+    /// Returns the organization with that id.
     pub fn find(&self, id: &OrganizationId) -> Option<&Organization> {
         self.all.get(*self.by_id.get(id)?)
     }
 
-    /// The organization of that alias; case counts.
+    /// Returns the organization with that alias, which is case-sensitive.
     pub fn find_by_alias(&self, alias: &str) -> Option<&Organization> {
         self.all.get(*self.by_alias.get(alias)?)
     }
 
-    /// The organization of that name; case counts.
+    /// Returns the organization with that name, which is case-sensitive.
     pub fn find_by_name(&self, name: &str) -> Option<&Organization> {
         let place = self.all.binary_search_by(|one| one.name.as_str().cmp(name)).ok()?;
         self.all.get(place)
     }
 
-    /// Those of which a user is a member, by name.
+    /// Returns a user's organizations, sorted by name.
     pub fn of_user<'a>(&'a self, user: &User) -> Vec<&'a Organization> {
         let mut found: Vec<_> =
             user.organizations.iter().filter_map(|membership| self.find(&membership.id)).collect();

@@ -1,4 +1,4 @@
-//! Organizations: making, changing and deleting them, and who and which identity providers belong to them.
+//! Creates, updates and deletes organizations, and manages their members and identity providers.
 
 mod check;
 mod deletion;
@@ -29,7 +29,7 @@ pub use invitations::InvitationInput;
 pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
 pub use representation::{DomainInput, OrganizationInput, representation};
 
-/// What a conflict of names is about.
+/// The entity kind in a name conflict.
 const WHAT: &str = "organization";
 
 impl Core {
@@ -121,14 +121,14 @@ impl Core {
         }
         let mut next = Some(String::new());
         while let Some(after) = next {
-            let (managed, rest) =
+            let (managed, remaining) =
                 organizations::managed_after(&self.store, &view.realm.id, id, &after).await?;
             for member in &managed {
                 if let Some(found) = users::load(&self.store, &view.realm.id, member).await? {
                     actor.require_permissions_of_user(view, &found.value)?;
                 }
             }
-            next = rest;
+            next = remaining;
         }
         Ok(())
     }
@@ -308,7 +308,7 @@ fn audit_membership(
         .representation(OrganizationInput::CLASS, || representation(organization, true))
 }
 
-/// Makes a user a member who is none, and who stays a user when the organization goes.
+/// Adds a user who is not yet a member as an unmanaged member, whose account outlives the organization.
 async fn join(
     tx: &Tx,
     view: &RealmView,
@@ -332,18 +332,18 @@ pub fn brokers_of<'a>(view: &'a RealmView, id: &'a OrganizationId) -> impl Itera
     brokers::all(&view.realm).into_iter().filter(move |broker| broker.belongs_to(id))
 }
 
-/// Every group that stands in an organization, at whatever depth.
+/// Returns all groups of an organization, at any depth.
 pub fn groups_of<'a>(view: &'a RealmView, id: &'a OrganizationId) -> impl Iterator<Item = &'a Group> {
     view.organization_groups.iter().filter(move |group| of_group(view, &group.id) == Some(id.as_str()))
 }
 
-/// The id of the organization that a group stands in, at whatever depth.
+/// Returns the id of the organization that a group belongs to, at any depth.
 pub fn of_group<'a>(view: &'a RealmView, group: &GroupId) -> Option<&'a str> {
     let top = view.organization_groups.with_ancestors(group).pop()?;
     top.parent.as_ref().map(GroupId::as_str)
 }
 
-/// Whether a client scope asks for organizations: it has the mapper that names them.
+/// Whether a client scope requests organizations, which it does by having the organization membership mapper.
 pub fn are_asked_by(scope: &ClientScope) -> bool {
     scope
         .protocol_mappers
@@ -351,7 +351,7 @@ pub fn are_asked_by(scope: &ClientScope) -> bool {
         .any(|mapper| mapper.protocol_mapper == "oidc-organization-membership-mapper")
 }
 
-/// Whether a realm has them switched on.
+/// Whether a realm has organizations enabled.
 pub fn are_on(view: &RealmView) -> bool {
     view.realm.organizations_enabled()
 }

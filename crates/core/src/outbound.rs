@@ -34,7 +34,7 @@ use self::{guard::Reach, proxy::Proxy};
 pub const MAX_ANSWER: usize = 256 * 1024;
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// Why an outbound request failed.
+/// The reason why an outbound request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum OutboundError {
     /// The URL is not an HTTP or HTTPS URL with a host.

@@ -1,8 +1,8 @@
-//! How long counting an attempt takes, to be spent again on names that nobody has.
+//! Equalizes the response time of login attempts for unknown and known usernames.
 //!
-//! An attempt at somebody's password is two commands of the log, one before the password is looked at and one after.
-//! A name that nobody has writes nothing, or strangers could fill the log; were it answered sooner for that, the
-//! clock would tell who has an account. So it waits as long as recent commands took, each time one drawn at random.
+//! With brute-force detection, an attempt costs two Raft commands, one before the password is checked and one after. An
+//! unknown username writes nothing, or unauthenticated callers could fill the log. A faster response would allow
+//! account enumeration, so it waits for the duration of a randomly chosen recent command instead.
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},
@@ -12,17 +12,17 @@ use std::{
 use keyraft_crypto::random;
 use tokio::{sync::OnceCell, time::Instant};
 
-/// Commands whose times are remembered.
+/// The number of command durations that are remembered.
 const KEPT: usize = 64;
 
-/// Timers wake up to this much too late, which would show over many attempts.
+/// The most that timers wake up late, which would be measurable over many attempts.
 const TICK: Duration = Duration::from_millis(1);
 
-/// The times of recent commands.
+/// The durations of recent commands.
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
     recent: Mutex<Recent>,
-    /// Set once the first time was taken.
+    /// Set once the first duration has been measured.
     first: OnceCell<()>,
 }
 
@@ -30,18 +30,18 @@ pub(crate) struct Pace {
 struct Recent {
     took: Vec<Duration>,
     next: usize,
-    /// What earlier waits lasted too long.
+    /// The accumulated overshoot of earlier waits.
     late: Duration,
 }
 
 impl Pace {
-    /// Notes how long a command took.
+    /// Records the duration of a command.
     pub(crate) fn note(&self, took: Duration) {
         self.recent().note(took);
     }
 
-    /// Lasts as long as a command of late. `measure` is one that changes nothing, for the first name of all after a
-    /// start, when none was timed yet.
+    /// Waits as long as a recent command took. If none has been timed since the start, `measure` runs one that changes
+    /// nothing.
     pub(crate) async fn spend<E>(&self, measure: impl Future<Output = Result<(), E>>) -> Result<(), E> {
         if self.recent().took.is_empty() {
             self.first.get_or_try_init(|| measure).await?;
@@ -68,7 +68,7 @@ impl Recent {
         }
     }
 
-    /// How long to wait now: as long as the command that `random` picks, less what earlier waits lasted too long.
+    /// Returns the next wait: the duration that `random` selects, less the overshoot of earlier waits.
     fn draw(&mut self, random: u32) -> Duration {
         let number = u32::try_from(self.took.len().max(1)).unwrap_or(1);
         let took = self.took.get((random % number) as usize).copied().unwrap_or_default();

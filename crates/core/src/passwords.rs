@@ -1,4 +1,4 @@
-//! Setting passwords: by the realm's policy, hashed off the async threads, the history kept.
+//! Sets passwords: applies the realm's policy, hashes off the async threads and maintains the history.
 
 use keyraft_crypto::{
     Secret,
@@ -24,11 +24,11 @@ use crate::{
 /// The password belongs to a user federation provider.
 const READ_ONLY: Violation = Violation { key: "readOnlyPasswordMessage", argument: None };
 
-/// Days in milliseconds.
+/// One day in milliseconds.
 const DAY_MS: i64 = 86_400_000;
 
 impl Core {
-    /// Whether a user may choose that password: the inner error is the first policy that it breaks.
+    /// Checks whether a user may choose a password. The inner error is the first violated policy.
     ///
     /// A user who is linked to a user federation provider can only replace a password that is stored here. If the provider
     /// is read-only, that password must also be temporary or expired, because the user could not sign in otherwise.
@@ -93,7 +93,7 @@ impl Core {
         Ok(Ok(()))
     }
 
-    /// A password credential as the realm's policy wants it hashed.
+    /// Creates a password credential, hashed according to the realm's policy.
     ///
     /// # Errors
     /// [`Error::Busy`]; [`Error::Invalid`] when the policy asks for more than this server hashes.
@@ -122,8 +122,8 @@ impl Core {
         })
     }
 
-    /// Sets a user's password, which the caller has found to be allowed. A temporary one must be changed at
-    /// the next login; any other takes that duty away.
+    /// Sets a password that the caller has validated. A temporary one adds the required action `UPDATE_PASSWORD`; any
+    /// other removes it.
     ///
     /// # Errors
     /// [`Error::Busy`]; [`Error::Unavailable`].
@@ -197,7 +197,7 @@ pub(crate) async fn replace(
     Ok(())
 }
 
-/// A new password in the place of the previous one.
+/// Returns a new password credential that takes the id and position of the previous one.
 fn successor(previous: &Credential, password: &Credential) -> Credential {
     // Reset links and logins in progress detect a password change by id and date, so the date must differ.
     let is_same_date = password.created_date == previous.created_date;
@@ -209,10 +209,10 @@ fn successor(previous: &Credential, password: &Credential) -> Credential {
     }
 }
 
-/// Checks a new password but for its history.
+/// Checks a new password, except against the history.
 ///
 /// # Errors
-/// The first policy that it breaks.
+/// The first violated policy.
 pub async fn check_new(policy: &PasswordPolicy, user: &User, password: &Secret) -> Result<(), Violation> {
     if password.expose().len() > MAX_PASSWORD {
         return Err(Violation::generic());

@@ -1,20 +1,21 @@
-//! Regular expressions that a realm sets: a text must match whole, as Java's `matches()` asks.
+//! Regular expressions from realm settings. They must match the whole string, like Java's `matches()`.
 
 mod properties;
 
 use regex_lite::{Regex, RegexBuilder};
 
-/// Bytes of a pattern as it is written.
+/// The maximum size of a pattern's source, in bytes.
 const MAX_TEXT: usize = 64 * 1024;
-/// Bytes of a compiled pattern, and again of all its look-aheads together: enough for `.{1,10000}`.
+/// The maximum size in bytes of a compiled pattern, and also of all its look-aheads together. It is enough for
+/// `.{1,10000}`.
 const MAX_SIZE: usize = 1024 * 1024;
-/// Look-aheads of a pattern; each reads the text anew.
+/// The most look-aheads in a pattern; each scans the string again.
 const MAX_AHEAD: usize = 64;
-/// Capturing groups up to which an expression may have its full size.
+/// The number of capturing groups up to which an expression may have its full size.
 const USUAL_GROUPS: usize = 32;
 
-/// A compiled pattern. Look-aheads at its beginning (`^(?=.*\d)(?!.*x).{8,}$`), which most password patterns
-/// are made of, are expressions of their own; anywhere else the engine has none and refuses the pattern.
+/// A compiled pattern. Leading look-aheads (`^(?=.*\d)(?!.*x).{8,}$`), which most password patterns use, are compiled
+/// separately. The engine supports them nowhere else.
 #[derive(Clone, Debug)]
 pub(crate) struct Pattern {
     ahead: Vec<(bool, Regex)>,
@@ -22,12 +23,12 @@ pub(crate) struct Pattern {
 }
 
 impl Pattern {
-    /// Compiles a pattern; `None` if it is none, too large, or one that the engine cannot run in linear time.
+    /// Compiles a pattern; `None` if it is invalid, too large, or cannot run in linear time.
     pub(crate) fn new(text: &str) -> Option<Self> {
         Self::one_of(1, text)
     }
 
-    /// Compiles one of `count` patterns that are held at once, and share the memory of one.
+    /// Compiles one of `count` patterns that share one memory limit.
     pub(crate) fn one_of(count: usize, text: &str) -> Option<Self> {
         if text.len() > MAX_TEXT {
             return None;
@@ -59,7 +60,7 @@ impl Pattern {
 /// A search takes the expression's size again for each capturing group, which the engine's limit does not count.
 fn compile(text: &str, size: usize) -> Option<Regex> {
     let spelt = properties::spelt_out(text)?;
-    // Each repetition holds its ranges anew: `\p{L}{1,255}` takes more than a megabyte.
+    // Each repetition has its own copy of the ranges: `\p{L}{1,255}` takes more than a megabyte.
     let size = if spelt == text { size } else { 4 * size };
     let within = |size| RegexBuilder::new(&spelt).size_limit(size).build().ok();
     let regex = within(size)?;
@@ -67,7 +68,7 @@ fn compile(text: &str, size: usize) -> Option<Regex> {
     if groups <= USUAL_GROUPS { Some(regex) } else { within(size * USUAL_GROUPS / groups) }
 }
 
-/// Where the group that was opened before `text` closes.
+/// Returns the position that closes the group that was opened just before `text`.
 pub(crate) fn group_end(text: &str) -> Option<usize> {
     let (mut depth, mut in_class, mut escaped) = (0usize, false, false);
     for (at, c) in text.char_indices() {

@@ -1,21 +1,21 @@
-//! Asking the other members for their copies, while the database is away and this node has none.
+//! Queries the other members' disk caches when the database is unavailable and this node has no current entry.
 
 use futures::{FutureExt as _, future::BoxFuture};
 use keyraft_cluster::{Cluster, CopySource};
 
 use crate::copies::{Copies, Key};
 
-/// The other members, as far as there are any.
+/// The other members of the cluster, if any.
 #[derive(Clone, Debug)]
 pub(crate) struct Peers(Cluster);
 
 impl Peers {
-    /// Those of that cluster.
+    /// Wraps a cluster handle.
     pub(crate) fn over(cluster: Cluster) -> Self {
         Self(cluster)
     }
 
-    /// The copies that others hold of a key, sealed as they lie on their disks.
+    /// Returns the other members' files for a key, encrypted as they are on disk.
     pub(crate) async fn ask(&self, key: &Key<'_>) -> Vec<Vec<u8>> {
         self.0.ask_copies(key.bytes()).await
     }

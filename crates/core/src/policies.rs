@@ -1,4 +1,4 @@
-//! Policies that a realm sets for its people.
+//! A realm's password policies.
 
 pub mod blacklist;
 pub mod password;

@@ -1,8 +1,8 @@
-//! Proving who someone is by a password or a one-time code, the same way for every door.
+//! Checks passwords and OTPs, in the same way for every flow binding.
 //!
-//! Same words and same time for an unknown user and a wrong password: a name that is not there, a user
-//! without a password and a locked-out user are all checked against a decoy of the kind and cost that the
-//! realm's hashes have.
+//! To prevent account enumeration, an unknown user and a wrong password get the same response and take the same time.
+//! An unknown username, a user without a password and a locked-out user are all checked against a decoy hash with the
+//! algorithm and cost of the realm's hashes.
 
 use keyraft_cluster::command::{AttemptOutcome, Lockout, OnceKey, OnceKind};
 use keyraft_crypto::{
@@ -19,30 +19,30 @@ use crate::{
     sessions::predates_epoch,
 };
 
-/// The longest password that is looked at, in bytes.
+/// The maximum length of a password that is checked, in bytes.
 pub const MAX_PASSWORD: usize = 1024;
 
-/// How long the log knows of a spent count as well, should the database lose its last writes.
+/// Time for which the Raft log also marks a used HOTP counter value, in case the database loses its last writes.
 const COUNT_MARKED: DurationMs = DurationMs::from_secs(3600);
 
-/// How a proof ended.
+/// The result of checking a credential.
 #[derive(Debug)]
 pub enum Proof {
-    /// It is right; the attempt is the caller's to settle.
-    Right(RightAttempt),
-    /// It is wrong, or there is nothing to compare it with.
-    Wrong,
-    /// The user is locked out; nothing was compared.
+    /// The credential is correct. The caller must settle the attempt.
+    Valid(RightAttempt),
+    /// The credential is wrong, or the user has none of that type.
+    Invalid,
+    /// The user is locked out; the credential was not checked.
     Locked,
 }
 
 impl Core {
-    /// Checks a password. `user` is `None` for a name that nobody has; `name` is what was typed.
+    /// Checks a password. `user` is `None` for an unknown username, and `name` is the username as it was typed.
     ///
-    /// A right password whose hash is not what the policy asks for is hashed anew in the background.
+    /// A correct password whose hash does not match the policy is rehashed in the background.
     ///
     /// # Errors
-    /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Busy`] when too much hashing waits;
+    /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Busy`] if the hashing queue is full;
     /// [`Error::Unavailable`].
     pub async fn check_password(
         &self,
@@ -74,7 +74,7 @@ impl Core {
                 return Ok(Proof::Locked);
             }
         };
-        // Whatever fails from here on gives the attempt back: a database that is away locks nobody out.
+        // Any error from here on releases the attempt, so that a database outage locks no user out.
         let proof = async {
             let stored = match id {
                 Some(id) => self.credentials(&realm.realm.id, id).await?,
@@ -89,7 +89,7 @@ impl Core {
         }
         .await;
         let outcome = match &proof {
-            Ok(true) => return Ok(Proof::Right(RightAttempt { reservation, step: None })),
+            Ok(true) => return Ok(Proof::Valid(RightAttempt { reservation, step: None })),
             Ok(false) => AttemptOutcome::Failure { secondary: false },
             Err(_) => AttemptOutcome::Released,
         };
@@ -97,11 +97,11 @@ impl Core {
         if let Some(id) = id {
             self.act_on(realm, id, lockout, ip).await?;
         }
-        proof.map(|_| Proof::Wrong)
+        proof.map(|_| Proof::Invalid)
     }
 
-    /// Checks a one-time code against each of the user's `otp` credentials (or the one chosen), each step
-    /// or counter once. `before` is his attempt that was right in the same request, if any.
+    /// Checks an OTP against the user's chosen or first `otp` credential. Each time step or counter value is accepted
+    /// once. `before` is the user's successful attempt in the same request, if any.
     ///
     /// # Errors
     /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Unavailable`].
@@ -140,7 +140,7 @@ impl Core {
             attempts::settle(&self.sessions, reservation, AttemptOutcome::Failure { secondary: true }, ip)
                 .await?;
         }
-        self.end_limited_login(limited, Proof::Wrong).await.map(drop)
+        self.end_limited_login(limited, Proof::Invalid).await.map(drop)
     }
 
     async fn verify_otp(
@@ -157,13 +157,13 @@ impl Core {
         };
         let proof = self.match_code(realm, user, chosen, code).await;
         let outcome = match proof {
-            Ok(Some(right)) => return Ok(Proof::Right(RightAttempt { reservation, ..right })),
+            Ok(Some(right)) => return Ok(Proof::Valid(RightAttempt { reservation, ..right })),
             Ok(None) => AttemptOutcome::Failure { secondary: true },
             Err(_) => AttemptOutcome::Released,
         };
         let lockout = attempts::settle(&self.sessions, reservation, outcome, ip).await?;
         self.act_on(realm, &user.user.id, lockout, ip).await?;
-        proof.map(|_| Proof::Wrong)
+        proof.map(|_| Proof::Invalid)
     }
 
     async fn compare(
@@ -191,8 +191,8 @@ impl Core {
         Ok(true)
     }
 
-    /// A credential that cannot be checked refuses the login by name: it must not count as a wrong
-    /// password, which would hide the fault, nor be passed over.
+    /// Fails the login with an error that names a credential that cannot be checked. Counting it as a wrong password
+    /// would hide the fault, and it must not be skipped.
     fn unusable(
         &self,
         realm: &RealmView,
@@ -228,9 +228,9 @@ impl Core {
         self.hasher.verify(ip, &decoy, password).await.map(drop).map_err(hashing)
     }
 
-    /// The hash that a password is compared with where none can be right.
+    /// Returns the decoy hash for a password that cannot be correct.
     ///
-    /// One name costs the same however it is spelt, whatever password comes with it, and locked out or not.
+    /// The cost is the same for every spelling of a username and every password, whether or not the user is locked out.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -250,7 +250,7 @@ impl Core {
         Ok(password::decoy(&seed, &text::lower(name.trim()), &kinds))
     }
 
-    /// The kinds of hash that a realm's users hold, sampled: what a decoy is drawn from.
+    /// Returns a sample of the hash parameters of a realm's users, from which a decoy is chosen.
     async fn hash_kinds(&self, realm: &RealmView) -> Result<Vec<HashParameters>, Error> {
         let policy = PasswordPolicy::of(realm.realm.password_policy.as_deref());
         let wanted =
@@ -279,12 +279,12 @@ impl Core {
                 ..credential.clone()
             };
             if let Err(error) = core.replace_credential(&realm, &user, &credential, &renewed).await {
-                tracing::warn!(%error, "a password was not hashed anew; the next login tries again");
+                tracing::warn!(%error, "failed to rehash a password; will retry at the next login");
             }
         });
     }
 
-    /// `None`: it is wrong, or was used.
+    /// Returns `None` if the OTP is wrong or was used.
     async fn match_code(
         &self,
         realm: &RealmView,
@@ -296,7 +296,7 @@ impl Core {
         let window = u32::try_from(realm.realm.otp_policy_look_ahead_window.max(0)).unwrap_or(1);
         let stored = self.credentials(&realm.realm.id, &user.user.id).await?;
         let mut of_kind = stored.iter().filter(|credential| credential.kind == credential_type::OTP);
-        // Keycloak: the first one counts unless the person chose another.
+        // As in Keycloak, the first credential is used unless the user chose another.
         let Some(credential) = (match chosen.filter(|id| !id.is_empty()) {
             Some(id) => of_kind.find(|credential| credential.id.as_str() == id),
             None => of_kind.next(),
@@ -318,7 +318,7 @@ impl Core {
                 to_take
             }
             OtpKind::Hotp => {
-                // Stored before the answer: such a code never grows old, so a counter that fell back would take it again.
+                // Store the counter before responding: an HOTP never expires, so a lost update would allow a replay.
                 let spent = self.spend_count(&realm.realm.id, &user.user.id, &credential.id, (&code, window));
                 let Some(count) = Box::pin(spent).await? else { return Ok(None) };
                 Some((once(realm, user, credential, count), COUNT_MARKED))
@@ -328,8 +328,8 @@ impl Core {
         Ok((!is_used).then(|| RightAttempt { reservation: None, step: step.map(Box::new) }))
     }
 
-    /// Takes a time step of a TOTP credential; `false` where it was taken before and the realm allows no reuse (RFC 6238
-    /// section 5.2).
+    /// Consumes a time step of a TOTP credential. Returns `false` if it was used before and the realm allows no reuse
+    /// (RFC 6238 section 5.2).
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -384,7 +384,7 @@ fn accepted_from(otp: &Otp, step: u64, window: u32) -> UnixMs {
     UnixMs::from_secs(i64::try_from(secs).unwrap_or(0))
 }
 
-/// `None` where the realm takes a code again.
+/// Returns `None` if the realm allows OTP reuse.
 fn step_to_take(
     realm: &RealmView,
     user: &UserRecord,

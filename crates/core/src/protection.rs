@@ -1,22 +1,22 @@
-//! What a client's settings demand of its tokens and this release does not do.
+//! Finds the client settings that require token binding or encryption, which this release does not support.
 //!
-//! A bearer token where a bound one was configured, or a readable one where an encrypted one was, is a policy made
-//! weaker: such a client gets none, and hears which setting it is.
+//! Issuing a bearer token instead of a bound one, or a readable token instead of an encrypted one, would weaken the
+//! client's policy. Such a client gets no token, and the error names the setting.
 
 use std::fmt;
 
 use keyraft_model::{Client, client_attribute};
 
-/// What a setting protects.
+/// The token or response that a setting protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protected {
-    /// Access tokens, bound to a key of whoever presents them (RFC 8705).
+    /// Certificate-bound access tokens (RFC 8705).
     AccessToken,
-    /// ID tokens, encrypted (OpenID Connect Core 10.2).
+    /// Encrypted ID tokens (OpenID Connect Core 10.2).
     IdToken,
-    /// Answers of the userinfo endpoint, encrypted (OpenID Connect Core 5.3.2).
+    /// Encrypted userinfo responses (OpenID Connect Core 5.3.2).
     Userinfo,
-    /// Signed answers to authorization requests, encrypted (JWT Secured Authorization Response Mode section 2.2).
+    /// Encrypted authorization responses (JWT Secured Authorization Response Mode section 2.2).
     AuthorizationResponse,
 }
 
@@ -38,7 +38,7 @@ const SETTINGS: [(Protected, &str); 4] = [
     (Protected::AuthorizationResponse, client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG),
 ];
 
-/// The client's settings that ask for a protection which is not built, by name.
+/// Returns the client's settings that require an unsupported protection, with their names.
 pub fn unbuilt(client: &Client) -> impl Iterator<Item = (Protected, &'static str)> {
     SETTINGS.into_iter().filter(|(what, name)| match what {
         Protected::AccessToken => client.is_attribute(name),

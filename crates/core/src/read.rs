@@ -1,4 +1,5 @@
-//! Finding realms, clients and users: by the caches first, then by the store; while that is away, by older copies.
+//! Looks up realms, clients and users: in memory, then in the database, and in the disk cache while that is
+//! unavailable.
 
 use std::sync::Arc;
 
@@ -11,13 +12,13 @@ use keyraft_store::{consents, credentials, users};
 
 use crate::{ClientView, Core, Error, RealmView, UserRecord, away::or_cached, copies::Key, load::ClientKey};
 
-/// Whether no database can hold that name: nobody has it, and asking would be an error.
+/// Whether a name contains NUL, which no database can store. No entity has such a name, and a query would fail.
 pub(crate) fn is_nobodys(name: &str) -> bool {
     name.contains('\0')
 }
 
 impl Core {
-    /// The realm of that name, with everything that is its own.
+    /// Returns a realm by name.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -40,7 +41,7 @@ impl Core {
         .boxed()
     }
 
-    /// The realm of that row.
+    /// Returns a realm by id.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -60,7 +61,7 @@ impl Core {
         or_cached(self.shared_realm_by_id(id).boxed(), copied.boxed()).boxed()
     }
 
-    /// The client of that `client_id`, disabled ones included.
+    /// Returns a client by `client_id`, even if it is disabled.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -86,7 +87,7 @@ impl Core {
             .boxed()
     }
 
-    /// The client of that row.
+    /// Returns a client by id.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -116,7 +117,7 @@ impl Core {
         or_cached(self.shared_client(of, ClientKey::Id(id.clone())).boxed(), copied.boxed()).boxed()
     }
 
-    /// The user of that row, with roles and groups.
+    /// Returns a user by id, with roles and groups.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -144,10 +145,10 @@ impl Core {
         or_cached(self.shared_user(of, id).boxed(), copied.boxed()).boxed()
     }
 
-    /// The user whom a person means who types `name`: by user name, or by e-mail address where the realm
-    /// allows that. Letter case does not count.
+    /// Finds a user by username, or by email address if the realm allows that, ignoring case.
     ///
-    /// Never a service account: its roles are its client's, and no password or mailbox of a person opens them.
+    /// It never returns a service account: its roles belong to its client and must not be reachable by password or
+    /// email.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -176,8 +177,8 @@ impl Core {
         })
     }
 
-    /// Whom a lower-cased name means. The database is asked the same whether anybody has that name or not: how long it takes
-    /// must not tell.
+    /// Resolves a lower-cased name to a user id. To prevent account enumeration by timing, the same queries run whether
+    /// or not it exists.
     async fn id_of(&self, realm: &RealmView, name: &str) -> Result<Option<UserId>, keyraft_store::Error> {
         let of = &realm.realm.id;
         let is_address = realm.realm.login_with_email_allowed && name.contains('@');
@@ -210,7 +211,7 @@ impl Core {
 
     /// The credentials of a user, in the order in which they are offered.
     ///
-    /// Counters in them may be of the past; see [`Core::counted_credentials`].
+    /// Their HOTP counters may be stale; see [`Core::counted_credentials`].
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -255,7 +256,7 @@ impl Core {
         })
     }
 
-    /// What a user allowed a client; `None`: he was never asked, or took it back.
+    /// Returns a user's consent for a client, or `None` if it was never granted or was revoked.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -269,7 +270,7 @@ impl Core {
         Ok(record.and_then(|record| record.consents.iter().find(|given| given.client == *client).cloned()))
     }
 
-    /// Adds to what a user allows a client.
+    /// Adds client scopes to a user's consent for a client.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -297,7 +298,7 @@ impl Core {
         Ok(())
     }
 
-    /// Replaces a credential that is still as it was read.
+    /// Replaces a credential unless it has changed since it was read.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -313,7 +314,7 @@ impl Core {
             let (was, renewed) = (was.clone(), renewed.clone());
             async move {
                 let now = credentials::list(&tx, &realm, &user).await?;
-                // Changed meanwhile, by the person or an administrator: theirs is the newer word.
+                // A concurrent change by the user or an administrator takes precedence.
                 if let Some(stored) = now.iter().find(|stored| stored.value == was) {
                     credentials::update(&tx, &realm, &user, &renewed, stored.ver).await?;
                 }
@@ -324,7 +325,7 @@ impl Core {
         Ok(())
     }
 
-    /// Disables a user whom brute force protection locked out for good (Keycloak's `permanentLockout`).
+    /// Disables a user whom brute-force detection has locked out permanently (Keycloak's `permanentLockout`).
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -336,7 +337,7 @@ impl Core {
         .await
     }
 
-    /// Takes a required action off a user.
+    /// Removes a required action from a user.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -349,10 +350,10 @@ impl Core {
         self.change_user(realm, user, |user| user.required_actions.retain(|due| due != alias)).await
     }
 
-    /// Reads, changes and writes a user in one transaction; one who is gone stays gone.
+    /// Reads, changes and writes a user in one transaction. A deleted user is not recreated.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when a changed name or address is taken; [`Error::Unavailable`].
+    /// [`Error::Conflict`] if a changed username or email address is taken; [`Error::Unavailable`].
     pub async fn change_user(
         &self,
         realm: &RealmView,

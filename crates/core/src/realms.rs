@@ -1,4 +1,4 @@
-//! Realms: making, changing and deleting them.
+//! Creates, updates and deletes realms.
 
 mod check;
 mod input;
@@ -97,7 +97,8 @@ impl Core {
         if self.realm(&name).await?.is_some() {
             return Err(conflict());
         }
-        // Whoever holds roles of such a client already would have authority over the realm as it is made.
+        // Prevents privilege escalation: holders of an existing client's roles would become administrators of the new
+        // realm.
         let stands_for = format!("{name}-realm");
         if let Some(master) = self.realm(MASTER).await?
             && self.client(&master, &stands_for).await?.is_some()
@@ -108,7 +109,7 @@ impl Core {
         let created =
             import::create_realm_with(&self.store, &self.hasher, given, self.masked_secrets(), now).await;
         if let Err(Error::Conflict { .. }) = created {
-            // Another caller was a moment earlier, or the id is another realm's.
+            // A concurrent request took the name, or another realm has the id.
             let is_name = realms::find_by_name(&self.store, &name).await?.is_some();
             return Err(if is_name { conflict() } else { Error::Conflict { what: "realm id", name } });
         }
@@ -127,7 +128,7 @@ impl Core {
         let Some(user) = user.filter(|_| creator.realm_id == master.realm.id) else { return Ok(()) };
         let client = &view.realm.master_admin_client;
         let held: Vec<_> = authz::held_roles(&master, &user).iter().map(|role| role.id.clone()).collect();
-        // `impersonation` is made after the creator got his roles, so that Keycloak never gives it.
+        // Keycloak creates `impersonation` after it has granted the creator's roles, so it never grants that one.
         let given = master.roles.of(Some(client)).filter(|role| role.name != "impersonation");
         let missing: Vec<_> = given.map(|role| role.id.clone()).filter(|id| !held.contains(id)).collect();
         if !client.is_empty() && !missing.is_empty() {
@@ -184,7 +185,7 @@ impl Core {
             }
         }
         let wanted = change(&view.realm)?;
-        // Its administrators' tokens would stop working, so nobody could enable it again.
+        // Its administrators' tokens would stop working, so it could never be enabled again.
         if view.realm.realm == MASTER && view.realm.enabled && !wanted.enabled {
             return Err(invalid("enabled", "Can't disable master realm"));
         }
@@ -220,7 +221,7 @@ impl Core {
         let audit = actor.audit(view, Operation::Action, ResourceType::Realm, cache.path());
         let id = &view.realm.id;
         self.write_audited(&audit, async |tx| {
-            realms::read_anew(&tx, id);
+            realms::invalidate(&tx, id);
             Ok::<_, Error>(())
         })
         .await?;
@@ -291,16 +292,16 @@ fn default_groups(
     paths.iter().map(group).collect::<Result<_, _>>().map(Some)
 }
 
-/// Refuses what no realm may be called.
+/// Validates a realm name.
 ///
 /// # Errors
-/// [`Error::Invalid`] with Keycloak's sentence.
+/// [`Error::Invalid`] with Keycloak's message.
 fn may_be_name(name: &str) -> Result<(), Error> {
     if name.trim().is_empty() {
         return Err(invalid("realm", "Realm name cannot be empty"));
     }
     no_reserved("name", name)?;
-    // An import refuses these, so a realm that was renamed so would not come back from its backup.
+    // An import rejects these, so a realm with such a name could not be restored from its backup.
     let is_unfit = |character: char| character.is_control() || "%\"'<>".contains(character);
     if name.chars().any(is_unfit) || name == "." || name == ".." {
         return Err(invalid("realm", "Realm name has characters that are not allowed"));
@@ -308,7 +309,7 @@ fn may_be_name(name: &str) -> Result<(), Error> {
     fits("realm", name, MAX_NAME)
 }
 
-/// The clients that carry the realm's name: the one that stands for it in `master`, and its own consoles.
+/// Updates the clients that contain the realm's name: its management client in `master`, and its own consoles.
 async fn rename_clients(tx: &Tx, was: &Realm, is: &Realm) -> Result<(), Error> {
     if !is.master_admin_client.is_empty()
         && let Some(master) = realms::find_by_name(tx, MASTER).await?

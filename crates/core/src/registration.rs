@@ -1,4 +1,4 @@
-//! Registration: a person makes his own account.
+//! Validates and creates self-registered accounts.
 
 use keyraft_crypto::Secret;
 use keyraft_model::{Invitation, Membership, MultiAttributes, User, UserId, text, user_attribute};
@@ -11,7 +11,7 @@ use crate::{
     user_profile::{self, Change, Editor, Fault},
 };
 
-/// Stands in for a user name that is missing, so that what else is wrong is told at the same time.
+/// A placeholder for a missing username, so that the other errors are reported at the same time.
 const STAND_IN: &str = "missing";
 
 /// The password of a new account.
@@ -26,10 +26,10 @@ pub enum FirstPassword {
 }
 
 impl Core {
-    /// What a new account would hold, from what a person typed.
+    /// Validates a registration form and returns the new account's attributes.
     ///
     /// # Errors
-    /// The inner error is all that is wrong with it, names that are taken included.
+    /// The inner error lists every violation, including a taken username or email address.
     pub async fn check_registration(
         &self,
         realm: &RealmView,
@@ -83,10 +83,10 @@ impl Core {
         }
     }
 
-    /// What the realm's policy says against a password of an account that is not there yet.
+    /// Checks the password of a new account against the realm's policy.
     ///
     /// # Errors
-    /// The first rule that it breaks.
+    /// The first violated policy.
     pub async fn check_registration_password(
         &self,
         realm: &RealmView,
@@ -98,12 +98,12 @@ impl Core {
         check_new(&PasswordPolicy::of(realm.realm.password_policy.as_deref()), &user, password).await
     }
 
-    /// Makes the account: enabled, with the realm's default groups and actions, and with what was checked before. Whoever
-    /// accepts an invitation with it is a member, and a user for the organization's sake.
+    /// Creates an enabled account from validated attributes, with the realm's default groups and required actions. With
+    /// an invitation, the user becomes a managed member of the organization.
     ///
     /// # Errors
-    /// [`Error::Conflict`] (`email`, `username`) when somebody was faster; [`Error::NotFound`] when the invitation is
-    /// there no more, or is not for that address; [`Error::Busy`].
+    /// [`Error::Conflict`] (`email`, `username`) after a concurrent registration; [`Error::NotFound`] if the invitation
+    /// no longer exists or is for another email address; [`Error::Busy`].
     pub async fn register(
         &self,
         realm: &RealmView,

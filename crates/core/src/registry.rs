@@ -1,4 +1,4 @@
-//! The cluster's row, as the cluster asks for it, over the store.
+//! Implements the cluster's [`Registry`] on the database.
 
 use futures::{FutureExt, future::BoxFuture};
 use keyraft_cluster::{ClusterRow, Founder, Registry, RegistryError};
@@ -9,7 +9,7 @@ use keyraft_store::{Db, cluster};
 pub struct ClusterRegistry(Db);
 
 impl ClusterRegistry {
-    /// Over an open store whose schema is up to date.
+    /// Wraps an open store whose schema is up to date.
     pub fn new(db: Db) -> Self {
         Self(db)
     }

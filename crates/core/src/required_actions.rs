@@ -1,4 +1,4 @@
-//! The required actions that this release has: what a login can ask of a person before it is finished.
+//! The supported required actions, which a user must complete before a login finishes.
 
 use keyraft_model::{DurationMs, RequiredAction, action_id};
 
@@ -35,14 +35,14 @@ pub enum Action {
     VerifyProfile,
     /// `VERIFY_EMAIL`.
     VerifyEmail,
-    /// `CONFIGURE_TOTP`: one-time codes of an authenticator app.
+    /// `CONFIGURE_TOTP`: sets up an authenticator app.
     ConfigureTotp,
     /// `TERMS_AND_CONDITIONS`.
     Terms,
 }
 
 impl Action {
-    /// Every one of them.
+    /// All supported actions.
     pub const ALL: [Self; 6] = [
         Self::UpdatePassword,
         Self::UpdateProfile,
@@ -52,7 +52,7 @@ impl Action {
         Self::Terms,
     ];
 
-    /// The action of that alias, if this release has it.
+    /// Returns the action with that alias, if it is supported.
     pub fn parse(alias: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|action| action.alias() == alias)
     }
@@ -69,7 +69,8 @@ impl Action {
         }
     }
 
-    /// Whether an application may ask for it (`kc_action`); the others are the account's or the realm's to ask.
+    /// Whether a client may request it with `kc_action`. The others are triggered only by the user's or the realm's
+    /// settings.
     pub fn may_be_asked_for(self) -> bool {
         match self {
             Self::UpdatePassword | Self::UpdateProfile | Self::VerifyEmail | Self::ConfigureTotp => true,

@@ -1,10 +1,10 @@
-//! The roles of a realm as one index: who includes whom, found by id and by name.
+//! Indexes a realm's roles by id and name, and resolves composites.
 
 use std::collections::{HashMap, HashSet};
 
 use keyraft_model::{ClientUuid, Hashing, Role, RoleId};
 
-/// So many roles are told apart by looking at each.
+/// The number of roles up to which a linear search replaces a set.
 const FEW: usize = 24;
 
 /// All roles of one realm, its clients' roles included.
@@ -23,7 +23,7 @@ impl Roles {
         Self { sorted, by_id }
     }
 
-    /// The role of that id.
+    /// Returns the role with that id.
     pub fn find(&self, id: &RoleId) -> Option<&Role> {
         self.sorted.get(*self.by_id.get(id)?)
     }
@@ -47,14 +47,15 @@ impl Roles {
         self.sorted[first..].iter().take_while(move |role| role.client.as_ref() == client)
     }
 
-    /// The given roles with all that they include, each once, the given ones first in their order.
+    /// Returns the given roles in their order, followed by all their composites, without duplicates.
     ///
-    /// Composites may form a circle; each role is visited once.
+    /// Composites may form a cycle; each role is visited once.
     pub fn effective<'a>(&'a self, given: impl IntoIterator<Item = &'a RoleId>) -> Vec<&'a Role> {
         let mut found: Vec<&Role> = Vec::with_capacity(FEW);
         let mut seen = HashSet::new();
         let mut add = |found: &mut Vec<&'a Role>, id: &'a RoleId| {
-            // Every token asks, and most people have few roles: comparing those is cheaper than a set of them.
+            // This runs for every token, and most users have few roles, for which a linear search is cheaper than a
+            // set.
             let is_new = if found.len() < FEW {
                 !found.iter().any(|role| role.id == *id)
             } else {
@@ -99,7 +100,7 @@ mod tests {
     fn many_roles_come_once_each_as_few_do() {
         let names: Vec<String> = (0..3 * FEW).map(|number| format!("r{number}")).collect();
         let all: Vec<&str> = names.iter().map(String::as_str).collect();
-        // Each includes the one before and the one after it, and one that there is not.
+        // Each includes its two neighbours and a role that does not exist.
         let around = |at: usize| [all[at.saturating_sub(1)], all[(at + 1).min(all.len() - 1)], "gone"];
         let roles = Roles::new((0..all.len()).map(|at| role(all[at], &around(at))).collect());
 

@@ -1,4 +1,4 @@
-//! Giving and taking roles, whoever's list they are on.
+//! Grants and revokes roles: role mappings, scope mappings and composites.
 
 use keyraft_model::{ClientUuid, Operation, ResourceType, Role, RoleId};
 use keyraft_store::role_lists;
@@ -166,7 +166,7 @@ impl Core {
         roles: &[RoleId],
     ) -> Result<(), Error> {
         let of = &realm.realm.id;
-        self.write_audited(audit, async |tx| role_lists::take(&tx, of, holder, roles).await).await
+        self.write_audited(audit, async |tx| role_lists::remove(&tx, of, holder, roles).await).await
     }
 
     async fn require_manage_holder(
@@ -210,7 +210,7 @@ impl Core {
     }
 }
 
-/// Refuses roles that carry authority which the caller does not have.
+/// Rejects roles that grant a permission that the caller lacks.
 fn may_give_all(realm: &RealmView, roles: &[RoleId], actor: &Actor) -> Result<(), Error> {
     if roles.iter().all(|role| actor.may_grant(realm, role)) {
         Ok(())

@@ -1,4 +1,4 @@
-//! Roles: creating, changing and deleting them, and what they include.
+//! Creates, updates and deletes roles.
 
 pub mod representation;
 
@@ -140,7 +140,7 @@ impl Core {
         }
         let Some(clients) = &named.client else { return Ok(found) };
         for (client_id, names) in clients {
-            // Roles of a client that is not there are passed over, as in Keycloak.
+            // As in Keycloak, roles of an unknown client are ignored.
             let Some(client) = self.client(realm, client_id).await? else { continue };
             for name in names.as_deref().unwrap_or_default() {
                 let role = realm.roles.find_by_name(Some(&client.client.id), name);
@@ -272,7 +272,7 @@ fn container_path(role: &Role) -> String {
     role.client.as_ref().map_or_else(|| "roles".to_owned(), |client| format!("clients/{client}/roles"))
 }
 
-/// A taken key by the name that is taken.
+/// Converts a key conflict into a conflict that names the entity.
 pub(crate) fn taken(error: impl Into<Error>, what: &'static str, name: &str) -> Error {
     match error.into() {
         Error::Conflict { .. } => Error::Conflict { what, name: name.to_owned() },

@@ -1,4 +1,4 @@
-//! The cluster's rows over the store: what of the maps lies in the database.
+//! Implements the cluster's [`Backing`] on the database, which persists part of the replicated maps.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::BoxFuture;
@@ -14,12 +14,12 @@ use keyraft_store::{
     sessions::{self, DeliveryRow, FenceRow, Page, SessionRow},
 };
 
-/// Rows in a store.
+/// The database rows of sessions and logout notifications.
 #[derive(Clone, Debug)]
 pub struct Rows(Db);
 
 impl Rows {
-    /// In that store.
+    /// Wraps a store.
     pub fn new(store: Db) -> Self {
         Self(store)
     }
@@ -31,7 +31,7 @@ impl Rows {
             let is_known =
                 known.as_ref().is_some_and(|(realm, user, _)| *realm == row.realm && *user == row.user);
             if !is_known {
-                // After the rows were read: a fence that ended one before is found.
+                // Read fences after the rows, so that a fence that ended one of them earlier is found.
                 let fences = sessions::fences_over(&self.0, &row.realm, &row.user).await?;
                 known = Some((row.realm.clone(), row.user.clone(), fences));
             }
@@ -105,14 +105,14 @@ impl Backing for Rows {
     }
 }
 
-/// Numbers as texts that sort as they do.
+/// Formats an id so that strings sort in numeric order.
 fn name_of_notice(id: u64) -> String {
     format!("{id:020}")
 }
 
 fn waiting(row: DeliveryRow) -> Row {
     let DeliveryRow { id, expires, doc, version: at } = row;
-    // What does not decode is refused as a payload that cannot be read.
+    // Invalid base64 becomes an empty payload, which is rejected as unreadable.
     let payload = STANDARD.decode(doc.unwrap_or_default()).unwrap_or_default();
     Row::of_stored_notice(id.parse().unwrap_or_default(), expires, version(at), payload)
 }
@@ -174,7 +174,7 @@ fn loaded(row: SessionRow) -> Row {
     let SessionRow { sid, offline, realm, user, started, expires, doc, clients, version: at } = row;
     let kind = if offline { Kind::Offline } else { Kind::Online };
     let ended = doc.is_none();
-    // What does not decode is refused as a payload that cannot be read.
+    // Invalid base64 becomes an empty payload, which is rejected as unreadable.
     let payload = doc.map(|doc| STANDARD.decode(doc).unwrap_or_default()).unwrap_or_default();
     Row {
         key: RowKey::Session { sid, kind },
@@ -203,7 +203,7 @@ fn is_offline(kind: Kind) -> bool {
     kind == Kind::Offline
 }
 
-/// Both count from 0 and never come near the end of either type.
+/// Converts a version. Both numbers start at 0 and never approach the limit of either type.
 fn version(at: sessions::Version) -> Version {
     Version { epoch: at.epoch.unsigned_abs(), index: at.index.unsigned_abs() }
 }

@@ -1,8 +1,8 @@
-//! Seals what the store keeps: a data key in the database, wrapped by a master key that is not.
+//! Opens the store with encryption at rest. The data key is in the database, wrapped by a master key that is not.
 //!
-//! The sealed text of a secret is bound to its table, row and column, so that whoever can write to the database
-//! cannot move one realm's secret into another's. Master keys rotate without downtime: several may be given, the
-//! first wraps, all unwrap, and a data key that an older one wrapped is wrapped anew at the next start.
+//! A secret's ciphertext is bound to its table, row and column, so that an attacker with write access to the database
+//! cannot move one realm's secret into another's. Master keys rotate without downtime: several may be configured, the
+//! first wraps, all unwrap, and a data key that an older one wrapped is rewrapped at the next start.
 
 use std::{io, io::Write, path::Path, sync::Arc, sync::OnceLock};
 
@@ -16,13 +16,13 @@ use keyraft_store::{
     migrate,
 };
 
-/// Why the store could not be opened with its keys.
+/// The reason why the store could not be opened with its keys.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The database.
+    /// A database error.
     #[error("the database cannot be opened")]
     Store(#[from] keyraft_store::Error),
-    /// No master key that was given opens the database's data keys.
+    /// None of the configured master keys unwraps the database's data keys.
     #[error(
         "none of the master keys opens this database; give the key that it was made with as well \
          (KEYRAFT_MASTER_KEY takes several, the first seals)"
@@ -56,8 +56,8 @@ impl Sealer for StoreSealer {
     }
 }
 
-/// Opens the database, brings its schema up to date and opens its data keys; the first start makes one.
-/// `holder` names this node while it migrates.
+/// Opens the database, migrates its schema and unwraps its data keys. The first start creates a data key. `holder`
+/// identifies this node during the migration.
 ///
 /// # Errors
 /// [`OpenError`].
@@ -70,25 +70,25 @@ pub async fn open_store(
     let db = Db::open(settings, sealer.clone()).await?;
     migrate::run(&db, holder).await?;
     let keys = open_data_keys(&db, masters).await?;
-    // The store's keys are their own: what a browser holds is never a text that the database would open.
-    // Made above and set here alone: the first time is the only one.
+    // The store has its own derived keys, so that nothing that a browser holds can be decrypted as a database value.
+    // The sealer was created above and is set only here, so this cannot fail.
     let _ = sealer.0.set(keys.derive("store", ""));
     Ok((db, keys))
 }
 
-/// A store that was opened, and whether its database answered.
+/// An opened store, and whether its database was available.
 #[derive(Debug)]
 pub struct Opened {
     /// The store.
     pub store: Db,
     /// Its data keys.
     pub keys: DataKeys,
-    /// The database did not answer: the schema is as it was left, and [`catch_up`] is still to be done.
+    /// Whether the database was unavailable. The schema was then not migrated, and [`catch_up`] must still run.
     pub is_away: bool,
 }
 
-/// Opens the database as [`open_store`] does. One that does not answer is opened all the same where this node has been
-/// at it before: the data keys lie in `kept`, wrapped as they are in the database.
+/// As [`open_store`], but also succeeds without the database if this node has opened it before. The file `kept` holds
+/// the data keys, wrapped as in the database.
 ///
 /// # Errors
 /// [`OpenError`].
@@ -111,19 +111,19 @@ pub async fn open_store_or_kept(
     let keys = keys.and_then(DataKeys::new).map_err(OpenError::WrongMasterKey)?;
     let sealer = Arc::new(StoreSealer(OnceLock::from(keys.derive("store", ""))));
     let store = Db::open_away(settings, sealer).await?;
-    tracing::warn!(%error, "the database is away; this node starts with what it knows");
+    tracing::warn!(%error, "database unavailable; starting from the disk cache");
     Ok(Opened { store, keys, is_away: true })
 }
 
-/// Brings the schema up to date once a database that was away at the start answers.
+/// Migrates the schema once a database that was unavailable at the start is back.
 ///
 /// # Errors
-/// [`keyraft_store::Error::Unavailable`] while it does not.
+/// [`keyraft_store::Error::Unavailable`] while it is not.
 pub async fn catch_up(store: &Db, holder: &str) -> Result<(), keyraft_store::Error> {
     migrate::run(store, holder).await.map(|_| ())
 }
 
-/// Keeps the wrapped data keys for a start without the database.
+/// Saves the wrapped data keys for a start without the database.
 async fn keep(store: &Db, kept: &Path) -> Result<(), OpenError> {
     let rows = data_keys::list(store).await?;
     let pairs: Vec<_> = rows.iter().map(|row| (&row.id, &row.wrapped)).collect();
@@ -135,7 +135,7 @@ async fn keep(store: &Db, kept: &Path) -> Result<(), OpenError> {
         tokio::fs::rename(&half, kept).await
     };
     if let Err(error) = written.await {
-        tracing::warn!(%error, "the data keys were not kept: this node cannot start while the database is away");
+        tracing::warn!(%error, "failed to save the data keys; this node cannot start while the database is unavailable");
     }
     Ok(())
 }
@@ -146,7 +146,7 @@ async fn read_kept(kept: &Path) -> Option<Vec<WrappedKey>> {
     Some(pairs.into_iter().map(|(id, wrapped)| WrappedKey { id, wrapped }).collect())
 }
 
-/// Opens a database as it is: nothing is migrated, and nothing that is sealed can be read.
+/// Opens a database without migrating it. Encrypted values cannot be read.
 ///
 /// # Errors
 /// [`OpenError::Store`].
@@ -154,7 +154,7 @@ pub async fn open_as_it_is(settings: &Settings) -> Result<Db, OpenError> {
     Ok(Db::open(settings, Arc::new(StoreSealer::default())).await?)
 }
 
-/// The same, of a server that need not answer.
+/// As [`open_as_it_is`], but the database need not be available.
 ///
 /// # Errors
 /// [`OpenError::Store`].
@@ -162,7 +162,7 @@ pub async fn open_away(settings: &Settings) -> Result<Db, OpenError> {
     Ok(Db::open_away(settings, Arc::new(StoreSealer::default())).await?)
 }
 
-/// The steps of the schema that a start would run, in order; it changes nothing.
+/// Returns the migration steps that a start would run, in order, without changing anything.
 ///
 /// # Errors
 /// [`OpenError::Store`].
@@ -173,7 +173,7 @@ pub async fn plan(settings: &Settings) -> Result<Vec<migrate::Step>, OpenError> 
     Ok(steps)
 }
 
-/// Brings the schema up to date and nothing else; says how many steps that took. `holder` names who migrates.
+/// Migrates the schema and returns the number of steps. `holder` identifies the migrating process.
 ///
 /// # Errors
 /// [`OpenError::Store`].
@@ -203,11 +203,11 @@ async fn open_data_keys(db: &Db, masters: &MasterKeys) -> Result<DataKeys, OpenE
     DataKeys::new(keys).map_err(OpenError::WrongMasterKey)
 }
 
-/// The master key in a file of its own, which only its owner can read; made when it is not there. For `start-dev`,
-/// which keeps it beside its SQLite file.
+/// Reads the master key from a file that only its owner can read, and creates the file if it is missing. `start-dev`
+/// keeps it beside its SQLite file.
 ///
 /// # Errors
-/// When the file cannot be made or read, or holds no key.
+/// If the file cannot be created or read, or holds no key.
 #[expect(clippy::disallowed_methods, reason = "it runs before the server serves")]
 pub fn master_keys_in(path: &Path) -> io::Result<MasterKeys> {
     if let Some(folder) = path.parent() {
@@ -232,7 +232,7 @@ pub fn master_keys_in(path: &Path) -> io::Result<MasterKeys> {
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {error}", path.display())))
 }
 
-/// Lengths keep ("ab", "c") and ("a", "bc") apart.
+/// Builds the associated data of a value. Length prefixes distinguish ("ab", "c") from ("a", "bc").
 fn place(table: &str, row: &str, column: &str) -> Vec<u8> {
     let mut place = Vec::with_capacity(table.len() + row.len() + column.len() + 24);
     for part in [table, row, column] {

@@ -1,7 +1,7 @@
-//! Sessions have one writer: this file. Everything that starts, uses or ends one calls it.
+//! Starts, reads and ends sessions. This module is the only writer of sessions.
 //!
-//! Each function is one command of the cluster, so that a step of the protocol happens whole or not at
-//! all, on every node. Reads apply the realm's *present* limits as well; the earlier end wins.
+//! Each function is one Raft command, so that a protocol step is atomic on every node. Reads also apply the realm's
+//! *current* limits; the earlier end wins.
 
 use std::sync::Arc;
 
@@ -19,54 +19,54 @@ use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{Error, RealmView, attempts::RightAttempt, limits, pace::Pace};
 
-/// Notices of one entry of the log.
+/// The most logout notifications in one log entry.
 const NOTICES: usize = 100;
 
-/// The session maps, as the rest of the house sees them.
+/// The interface to the replicated session maps.
 #[derive(Clone, Debug)]
 pub struct Sessions {
     cluster: Cluster,
-    /// How long counting an attempt takes.
-    pub(crate) pace: Arc<Pace>,
+    /// The durations of recent brute-force detection commands.
+    pub(crate) timing: Arc<Pace>,
 }
 
-/// How the start of a session, or of a client's part in it, went.
+/// The result of starting a user session or client session.
 #[derive(Clone, Debug)]
 pub enum Started {
-    /// It stands; `now` is the log's clock, from which tokens take their `iat`.
+    /// The session was started. Tokens take their `iat` from `now`.
     Started {
         /// The session after the step.
         session: Box<UserSession>,
-        /// The log's clock.
+        /// The cluster time.
         now: UnixMs,
     },
-    /// The user session is gone.
+    /// The user session no longer exists.
     NoSession,
-    /// The login in progress was finished before, or its user was signed out meanwhile.
+    /// The authentication session was already completed, or its user was logged out meanwhile.
     LoginTaken,
-    /// The session belongs to someone else.
+    /// The session belongs to another user.
     OtherUser,
 }
 
 impl Sessions {
-    /// Over the cluster's maps.
+    /// Wraps the cluster's maps.
     pub fn new(cluster: Cluster) -> Self {
-        Self { cluster, pace: Arc::default() }
+        Self { cluster, timing: Arc::default() }
     }
 
-    /// The maps as they stand after every write that was answered before this call.
+    /// Returns a view of the maps that includes every write acknowledged before this call.
     ///
     /// # Errors
-    /// [`Error::Unavailable`] when that cannot be known now.
+    /// [`Error::Unavailable`] if the current state cannot be determined.
     pub async fn view(&self) -> Result<View, Error> {
         Ok(self.cluster.view().await?)
     }
 
-    /// As [`Sessions::view`], once that session is in memory if it is anywhere: what the view does not show then is
-    /// not there.
+    /// As [`Sessions::view`], after loading that session from the database if necessary. If the view lacks it, it does
+    /// not exist.
     ///
     /// # Errors
-    /// [`Error::Unavailable`] when that cannot be known now, the database being away.
+    /// [`Error::Unavailable`] if that cannot be determined, for example because the database is unavailable.
     pub async fn view_of(&self, sid: &str, kind: Kind) -> Result<View, Error> {
         Ok(self.cluster.view_of(sid, kind).await?)
     }
@@ -79,7 +79,7 @@ impl Sessions {
         Ok(self.cluster.view_of_user(realm, user, kind).await?)
     }
 
-    /// The sessions of a user, kind after kind, those that only the database holds included.
+    /// Returns a user's sessions by kind, including those that are only in the database.
     ///
     /// # Errors
     /// As [`Sessions::view_of`].
@@ -93,13 +93,13 @@ impl Sessions {
         for kind in kinds {
             all.extend(self.view_of_user(realm, user, *kind).await?.sessions_of_user(realm, user, *kind));
         }
-        // An offline session that has lost its last client is over.
+        // An offline session without client sessions has ended.
         all.retain(|session| session.kind == Kind::Online || !session.clients.is_empty());
         Ok(all)
     }
 
-    /// A page of the sessions of a realm, or of those that a client has a part in: those in memory first, then those
-    /// that only the database holds.
+    /// Returns a page of the sessions of a realm or a client: first those in memory, then those that are only in the
+    /// database.
     ///
     /// # Errors
     /// As [`Sessions::view_of`].
@@ -112,7 +112,7 @@ impl Sessions {
         Ok(self.cluster.page(whose, kind, (first, max)).await?)
     }
 
-    /// How many sessions a client has a part in, those that only the database holds included.
+    /// Counts a client's sessions, including those that are only in the database.
     ///
     /// # Errors
     /// As [`Sessions::view_of`].
@@ -125,7 +125,7 @@ impl Sessions {
         Ok(self.cluster.count_of_client(realm, client, kind).await?)
     }
 
-    /// Every client of a realm with its numbers of online and offline sessions, where it has any.
+    /// Returns the numbers of online and offline sessions of each client of a realm that has any.
     ///
     /// # Errors
     /// As [`Sessions::view_of`].
@@ -133,10 +133,10 @@ impl Sessions {
         Ok(self.cluster.client_session_stats(realm).await?)
     }
 
-    /// Starts a user session, with its first client session and code where they are given.
+    /// Starts a user session, optionally with its first client session and authorization code.
     ///
     /// # Errors
-    /// [`Error::Busy`] at the state's bound; [`Error::Unavailable`].
+    /// [`Error::Busy`] if the replicated state is full; [`Error::Unavailable`].
     pub async fn start(&self, start: StartSession) -> Result<Started, Error> {
         started(self.write(Command::StartSession(start)).await?)
     }
@@ -149,7 +149,8 @@ impl Sessions {
         started(self.write(Command::AttachClient(attach)).await?)
     }
 
-    /// Attaches a client that exchanged a token of `giver`: it leaves when one of that client's is revoked.
+    /// Attaches a client that exchanged a token of `source_client`. It is detached when one of that client's tokens is
+    /// revoked.
     ///
     /// # Errors
     /// As [`Sessions::start`].
@@ -157,8 +158,8 @@ impl Sessions {
         started(self.write(Command::AttachHeir(attach, giver.clone())).await?)
     }
 
-    /// Gives a person who has just proven who he is his session. Where it stands, the same command has settled his
-    /// attempt and forgotten his failures; otherwise the attempt is still the caller's to settle.
+    /// Starts or continues the session of a user who has just authenticated. On success, the same command settles the
+    /// attempt and clears the user's login failures; otherwise the caller must still settle it.
     ///
     /// # Errors
     /// [`Error::CodeUsed`]; as [`Sessions::start`].
@@ -178,7 +179,7 @@ impl Sessions {
         Ok(started)
     }
 
-    /// What can be told of an authorization code, by its session and SHA-256, without using it up.
+    /// Looks up an authorization code by its session and SHA-256 hash, without consuming it.
     ///
     /// # Errors
     /// As [`Sessions::view_of`].
@@ -186,8 +187,8 @@ impl Sessions {
         Ok(self.cluster.presented(sid, hash).await?)
     }
 
-    /// Redeems an authorization code, at most once anywhere (RFC 6749 section 4.1.2). With `offline` the client's
-    /// offline session begins in the same command, and is the one that is answered.
+    /// Redeems an authorization code, at most once in the cluster (RFC 6749 section 4.1.2). With `offline`, the same
+    /// command starts the client's offline session, which is then the one returned.
     ///
     /// # Errors
     /// As [`Sessions::start`].
@@ -206,9 +207,11 @@ impl Sessions {
         }
     }
 
-    /// Swaps a refresh token for the next one, in realms that revoke refresh tokens. A token seen once too
-    /// often ends its client session in the same command: one holder is a thief, we cannot tell which
-    /// (RFC 9700 section 4.14.2). The user session lives on: other applications were not robbed.
+    /// Rotates a refresh token, in realms that revoke refresh tokens.
+    ///
+    /// Reuse beyond the limit ends the client session in the same command, because one holder has stolen the token and
+    /// it is unknown which (RFC 9700 section 4.14.2). The user session continues, because other clients are not
+    /// affected.
     ///
     /// # Errors
     /// As [`Sessions::start`].
@@ -219,7 +222,7 @@ impl Sessions {
         }
     }
 
-    /// Notes that a session was used, if its last note is old enough to matter; returns the clock.
+    /// Records a use of a session if the last recorded one is old enough to matter. Returns the cluster time.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -247,7 +250,7 @@ impl Sessions {
         self.write(Command::Touch(touch)).await.map(|_| ())
     }
 
-    /// Sets a note of a user session, if that still stands.
+    /// Sets a note on a user session if that still exists.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -258,10 +261,10 @@ impl Sessions {
             .map(|_| ())
     }
 
-    /// The live session of that handle in this realm, by the realm's present limits.
+    /// Returns the session with that `sid` if it is active in this realm under the current limits.
     ///
     /// # Errors
-    /// [`Error::Unavailable`] when that cannot be known now; never mistaken for "there is none".
+    /// [`Error::Unavailable`] if that cannot be determined. It is never reported as a missing session.
     pub async fn find(
         &self,
         realm: &RealmView,
@@ -272,8 +275,10 @@ impl Sessions {
         Ok(found.filter(|session| stands(&view, realm, session)))
     }
 
-    /// As [`Sessions::find`], for a refresh token that was issued to `client` at `at` and is verified: its session was in
-    /// use then, even if all disks were lost since and the row in the database is of an earlier use.
+    /// As [`Sessions::find`], for a verified refresh token that was issued to `client` at `at`.
+    ///
+    /// The token proves that the session was in use then, even if all disks were lost since and the database row
+    /// records an earlier use.
     ///
     /// # Errors
     /// As [`Sessions::find`].
@@ -293,7 +298,7 @@ impl Sessions {
         Ok(found.filter(|session| stands(&view, realm, session)))
     }
 
-    /// Ends a session with all its clients; what stood is returned, for logout notices.
+    /// Ends a user session with all its client sessions, and returns what was ended for logout notifications.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -301,7 +306,7 @@ impl Sessions {
         ended(self.write(Command::EndSession { sid: sid.to_owned(), kind }).await?)
     }
 
-    /// Takes one client out of a session; ends the session where it was the only one and `or_session` says so.
+    /// Ends one client session. With `or_session`, the user session ends too if that was its only client.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -317,8 +322,8 @@ impl Sessions {
         ended(self.write(command).await?)
     }
 
-    /// Ends a session as [`Sessions::end`] does, or takes a client out of it; the notices that are to follow are
-    /// written by the same step, so that none is lost with this node.
+    /// Ends a user session or client session. The same command queues the logout notifications, so that none is lost if
+    /// this node fails.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -326,7 +331,7 @@ impl Sessions {
         ended(self.write(Command::EndWithNotice(end)).await?)
     }
 
-    /// Ends sessions that are in memory, a hundred by one command, with the notices that are to follow.
+    /// Ends sessions that are in memory, 100 per command, and queues their logout notifications.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -343,7 +348,7 @@ impl Sessions {
         Ok(stood)
     }
 
-    /// Leaves notices of sessions that were ended together.
+    /// Queues logout notifications for sessions that were ended together.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -357,7 +362,7 @@ impl Sessions {
         Ok(())
     }
 
-    /// Takes notices that are due, so that nobody else delivers them for that long.
+    /// Claims due logout notifications, so that no other node delivers them for `lifespan`.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -371,15 +376,15 @@ impl Sessions {
         }
     }
 
-    /// Says how deliveries went.
+    /// Records the results of deliveries.
     ///
     /// # Errors
-    /// [`Error::Unavailable`]; what was not said is delivered again.
+    /// [`Error::Unavailable`]; notifications without a recorded result are delivered again.
     pub async fn settle_notices(&self, settled: Vec<(u64, Settled)>) -> Result<(), Error> {
         self.write(Command::SettleNotices { settled }).await.map(|_| ())
     }
 
-    /// Ends everything of a scope that began before now: one fence, however many sessions.
+    /// Ends every session of a scope that started before now. It writes one fence, however many sessions there are.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -395,8 +400,8 @@ impl Sessions {
         self.end_before(FenceScope::User(realm.clone(), user.clone()), &[Kind::Online]).await
     }
 
-    /// Ends all online sessions of a user; the notices that are to follow are written by the same step. Of more sessions
-    /// than one step leaves notices for, the notices are a second step.
+    /// Ends all online sessions of a user and queues their logout notifications in the same command. If there are too
+    /// many for one command, the notifications follow separately.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -408,10 +413,10 @@ impl Sessions {
         self.notify(stood).await
     }
 
-    /// Takes something that may be taken once; says whether this was the first time.
+    /// Consumes a single-use value. Returns `true` if this is its first use.
     ///
     /// # Errors
-    /// [`Error::Busy`] at the state's bound; [`Error::Unavailable`].
+    /// [`Error::Busy`] if the replicated state is full; [`Error::Unavailable`].
     pub async fn take_once(&self, key: OnceKey, lifespan: DurationMs) -> Result<bool, Error> {
         match self.write(Command::TakeOnce { key, lifespan }).await? {
             Outcome::Taken(first) => Ok(first),
@@ -448,10 +453,10 @@ impl Sessions {
         }
     }
 
-    /// Keeps an authorization request that a client pushed (RFC 9126), under a handle like that of a session.
+    /// Stores a pushed authorization request (RFC 9126) under a handle that has the form of a session id.
     ///
     /// # Errors
-    /// [`Error::Busy`] at the state's bound; [`Error::Unavailable`].
+    /// [`Error::Busy`] if the replicated state is full; [`Error::Unavailable`].
     pub async fn push_request(
         &self,
         realm: &RealmId,
@@ -471,13 +476,14 @@ impl Sessions {
     /// Revokes one access token until it would have expired.
     ///
     /// # Errors
-    /// [`Error::Busy`] at the state's bound; [`Error::Unavailable`].
+    /// [`Error::Busy`] if the replicated state is full; [`Error::Unavailable`].
     pub async fn revoke(&self, realm: &RealmId, jti: &str, lifespan: DurationMs) -> Result<(), Error> {
         let command = Command::Revoke { realm: realm.clone(), jti: jti.to_owned(), lifespan };
         self.write(command).await.map(|_| ())
     }
 
-    /// Revokes a token of a session with what was exchanged for its client's; says whether there was anything to revoke.
+    /// Revokes a session's token together with what was obtained by exchanging its client's tokens. Returns whether
+    /// there was anything to revoke.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -485,7 +491,7 @@ impl Sessions {
         Ok(self.write(Command::RevokeGrant(revoke)).await? != Outcome::NoSession)
     }
 
-    /// Copies a client's part of an online session into the offline session of the same `sid`.
+    /// Copies a client session from an online session into the offline session with the same `sid`.
     ///
     /// # Errors
     /// As [`Sessions::start`].
@@ -502,7 +508,7 @@ impl Sessions {
         )
     }
 
-    /// Proposes any command; for the files of this room that have commands of their own.
+    /// Proposes any command, for the modules of this crate that have their own.
     pub(crate) async fn write(&self, command: Command) -> Result<Outcome, Error> {
         metrics::counter!("keyraft_session_commands_total").increment(1);
         match self.cluster.write(command).await? {
@@ -513,7 +519,7 @@ impl Sessions {
     }
 }
 
-/// The live session of that handle in a view, by the realm's present limits.
+/// Returns the session with that `sid` from a view if it is active under the realm's current limits.
 pub fn find_in(view: &View, realm: &RealmView, sid: &str, kind: Kind) -> Option<Arc<UserSession>> {
     view.session(sid, kind).filter(|session| stands(view, realm, session))
 }
@@ -523,16 +529,16 @@ pub(crate) fn predates_epoch(view: &View, time: UnixMs) -> bool {
     view.epoch_began().is_some_and(|began| time <= began)
 }
 
-/// Whether a session is one of this realm and alive by its present limits.
+/// Whether a session belongs to this realm and is active under its current limits.
 fn stands(view: &View, realm: &RealmView, session: &UserSession) -> bool {
     let is_of_realm = session.realm == realm.realm.id;
-    // Keycloak: switching remember-me off ends the sessions that were remembered.
+    // As in Keycloak, turning remember-me off ends the remembered sessions.
     let is_allowed = !session.remember_me || realm.realm.remember_me;
     let is_alive = view.now() < limits::session_end(&realm.realm, session);
     is_of_realm && is_allowed && is_alive
 }
 
-/// Fresh limits for a session about to start.
+/// Returns the limits for a new session.
 pub fn new_limits(realm: &RealmView, kind: Kind, remembered: bool) -> Limits {
     limits::of_session(&realm.realm, kind, remembered)
 }
@@ -556,5 +562,5 @@ fn ended(outcome: Outcome) -> Result<Vec<UserSession>, Error> {
 }
 
 pub(crate) fn unexpected(outcome: &Outcome) -> Error {
-    Error::Internal(format!("a command was answered with {outcome:?}").chars().take(200).collect())
+    Error::Internal(format!("unexpected command outcome: {outcome:?}").chars().take(200).collect())
 }

@@ -1,9 +1,8 @@
-//! The user profile: which attributes the users of a realm have, who may see and edit them, and what they must be.
+//! The user profile: a realm's user attributes with their permissions and validators.
 //!
-//! A realm's configuration is Keycloak's `UPConfig`, stored as a component once it was changed. A change of a
-//! user's attributes passes through [`UserProfile::check`], whoever makes it: what the editor may not see or
-//! edit keeps its stored value, what breaks a rule is reported with Keycloak's message keys and parameters, in
-//! Keycloak's order.
+//! A realm's configuration is Keycloak's `UPConfig`, stored as a component once it was changed. Every change to a
+//! user's attributes passes through [`UserProfile::check`]. Attributes that the editor may not view or edit keep their
+//! stored values, and violations are reported with Keycloak's message keys and parameters, in Keycloak's order.
 
 mod changes;
 mod config;
@@ -31,22 +30,23 @@ use reserved::{is_internal, is_read_only, is_reserved};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct UserProfile {
-    /// The managed attributes, in the order of forms.
+    /// The managed attributes, in form order.
     #[serde(skip_serializing_if = "Option::is_none")]
     attributes: Option<Vec<Attribute>>,
-    /// Headings that attributes stand under.
+    /// The attribute groups.
     pub groups: Vec<Group>,
-    /// What happens to attributes that no entry names; absent: they are dropped.
+    /// The policy for attributes that the profile does not define. Without one, they are dropped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unmanaged_attribute_policy: Option<Unmanaged>,
-    /// Whether the realm speaks several languages: then everybody has a [`LOCALE`], otherwise nobody.
+    /// Whether the realm has internationalization enabled. Users have a [`LOCALE`] only then.
     #[serde(skip)]
     pub internationalized: bool,
-    /// Whether no edit of his profile changes a person's address: `UPDATE_EMAIL` is switched on, or the address is a user
-    /// name that may not be edited.
+    /// Whether users cannot change their email address by editing their profile: `UPDATE_EMAIL` is enabled, or the
+    /// address is a username that may not be edited.
     #[serde(skip)]
     pub guards_email: bool,
-    /// Why the stored profile cannot be read. While this is set, every change to a user's attributes is refused.
+    /// The reason why the stored profile cannot be read. While this is set, every change to a user's attributes is
+    /// refused.
     #[serde(skip)]
     pub defect: Option<String>,
 }
@@ -76,7 +76,7 @@ pub struct Attribute {
     pub default_value: Option<String>,
 }
 
-/// When an attribute must be there; without roles and scopes always.
+/// The conditions under which an attribute is required. Without roles and scopes, it always is.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's UPAttributeRequired members by name")]
@@ -87,7 +87,7 @@ pub struct Required {
     pub scopes: Vec<String>,
 }
 
-/// Who may see and edit an attribute: `admin`, `user`.
+/// The roles that may view and edit an attribute: `admin`, `user`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's UPAttributePermissions members by name")]
@@ -96,7 +96,7 @@ pub struct Permissions {
     pub edit: Vec<String>,
 }
 
-/// Client scopes that must be asked for, or the attribute is not there.
+/// The client scopes that must be requested for the attribute to be part of the profile.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's UPAttributeSelector members by name")]
@@ -104,7 +104,7 @@ pub struct Selector {
     pub scopes: Vec<String>,
 }
 
-/// A heading, as Keycloak's `UPGroup`.
+/// An attribute group, as Keycloak's `UPGroup`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's UPGroup members by name")]
@@ -118,24 +118,24 @@ pub struct Group {
     pub annotations: Rest,
 }
 
-/// Who may see and edit attributes that the profile does not name.
+/// The access to attributes that the profile does not define.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum Unmanaged {
-    /// Everyone.
+    /// Users and administrators can view and edit them.
     Enabled,
-    /// Administrators see them.
+    /// Administrators can view them.
     AdminView,
-    /// Administrators see and edit them.
+    /// Administrators can view and edit them.
     AdminEdit,
 }
 
-/// Who edits a profile.
+/// The party that edits a profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Editor {
     /// An administrator.
     Admin,
-    /// The person himself.
+    /// The user who owns the profile.
     User,
 }
 
@@ -152,24 +152,24 @@ impl Editor {
     }
 }
 
-/// A change of a user's attributes, user name, e-mail and names among them.
+/// A change to a user's attributes, including username, email address and names.
 #[derive(Clone, Copy, Debug)]
 pub struct Change<'a> {
-    /// Who makes it.
+    /// The party that makes the change.
     pub editor: Editor,
-    /// The attributes as they are; `None` for a new user.
+    /// The stored attributes; `None` for a new user.
     pub stored: Option<&'a MultiAttributes>,
-    /// The attributes as they shall be, all of them: one that is left out is cleared.
+    /// All new attributes. One that is omitted is cleared.
     pub given: &'a MultiAttributes,
-    /// Whether the user name may change (`editUsernameAllowed`).
+    /// Whether the username may change (`editUsernameAllowed`).
     pub username_editable: bool,
-    /// Whether the e-mail address is the user name (`registrationEmailAsUsername`).
+    /// Whether the email address is the username (`registrationEmailAsUsername`).
     pub email_as_username: bool,
-    /// Client scopes asked for, for attributes that depend on them.
+    /// The requested client scopes, for attributes that depend on them.
     pub scopes: &'a [String],
 }
 
-/// A rule that an attribute breaks.
+/// A violation of an attribute's rule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fault {
     /// The attribute; empty for `User name is missing`.
@@ -186,14 +186,14 @@ impl Fault {
     }
 }
 
-/// Attributes that are members of a user of their own.
+/// The attributes that are fields of a user.
 pub const ROOT: [&str; 4] = [USERNAME, EMAIL, FIRST_NAME, LAST_NAME];
 
-/// Longest value of an attribute without a length of its own, in characters.
+/// The maximum length in characters of a value without its own length validator.
 const MAX_VALUE: usize = 2048;
 
 impl UserProfile {
-    /// The managed attributes. A profile without any (`{}`) has the four that every user has, without rules.
+    /// Returns the managed attributes. A profile without any (`{}`) has the four that every user has, without rules.
     pub fn attributes(&self) -> impl Iterator<Item = &Attribute> {
         self.attributes.iter().flatten()
     }
@@ -203,13 +203,13 @@ impl UserProfile {
         self.attributes().find(|attribute| attribute.name == name)
     }
 
-    /// Whether `editor` sees an attribute.
+    /// Whether `editor` may view an attribute.
     pub fn may_view(&self, name: &str, editor: Editor) -> bool {
         match self.attribute(name) {
             Some(attribute) => attribute.may_view(editor),
             None if ROOT.contains(&name) => true,
             None if name == LOCALE => self.internationalized,
-            // What the server itself writes, an administrator sees whatever the policy says.
+            // Administrators can view attributes that the server writes, regardless of the policy.
             None if is_read_only(name) || name == TEMPORARY_ADMIN => editor == Editor::Admin,
             None => match self.unmanaged_attribute_policy {
                 Some(Unmanaged::Enabled) => true,
@@ -219,8 +219,8 @@ impl UserProfile {
         }
     }
 
-    /// Whether the owner of these attributes has an address that is not his to edit: who changes it can have the
-    /// password reset.
+    /// Whether these attributes have an email address that their owner may not edit. Changing it would allow account
+    /// takeover through a password reset.
     pub fn is_email_fixed(&self, stored: &MultiAttributes) -> bool {
         self.guards_email && stored.get(EMAIL).into_iter().flatten().any(|address| !address.is_empty())
     }
@@ -257,10 +257,10 @@ impl UserProfile {
         }
     }
 
-    /// The attributes to store after a change.
+    /// Validates a change and returns the attributes to store.
     ///
     /// # Errors
-    /// Every rule that it breaks, in Keycloak's order.
+    /// Every violation, in Keycloak's order.
     pub fn check(&self, change: &Change<'_>) -> Result<MultiAttributes, Vec<Fault>> {
         if self.defect.is_some() {
             return Err(vec![Fault::new(USERNAME, "error-user-profile-unreadable", vec![])]);
@@ -283,7 +283,7 @@ impl UserProfile {
             if !is_selected || !self.may_edit(name, change) {
                 if is_selected && let Some(fault) = self.keeps(name, stored, value.as_ref(), change) {
                     faults.push(fault);
-                    // What is wrong with the value itself is said beside it.
+                    // Violations of the value itself are reported too.
                     faults.extend(self.faults_of(name, stored, value.as_deref().unwrap_or_default(), change));
                 }
                 kept.extend(stored.map(|stored| (name.to_owned(), stored.clone())));
@@ -295,7 +295,8 @@ impl UserProfile {
         if faults.is_empty() { Ok(kept) } else { Err(ordered(faults)) }
     }
 
-    /// The fault of trying to change what the editor may not; what he does not even see is dropped unsaid.
+    /// Returns the fault for changing an attribute that the editor may not edit. A change to a hidden one is silently
+    /// dropped.
     fn keeps(
         &self,
         name: &str,
@@ -356,13 +357,13 @@ impl UserProfile {
         (change.stored.is_none() && !default.is_empty()).then(|| vec![default])
     }
 
-    /// The attributes of a user that `editor` sees, the four of every user left out.
+    /// Returns the attributes of a user that `editor` may view, without the four that every user has.
     pub fn visible(&self, user: &User, editor: Editor) -> MultiAttributes {
         let visible = user.attributes.iter().filter(|(name, _)| self.may_view(name, editor));
         visible.map(|(name, values)| (name.clone(), values.clone())).collect()
     }
 
-    /// The attributes of a user that no entry names and `editor` sees.
+    /// Returns the unmanaged attributes of a user that `editor` may view.
     pub fn unmanaged(&self, user: &User, editor: Editor) -> MultiAttributes {
         let mut visible = self.visible(user, editor);
         visible.retain(|name, _| self.attribute(name).is_none() && name != LOCALE);
@@ -371,7 +372,7 @@ impl UserProfile {
 }
 
 impl Attribute {
-    /// Whether `editor` sees it.
+    /// Whether `editor` may view it.
     pub fn may_view(&self, editor: Editor) -> bool {
         self.may_edit(editor) || self.permissions.as_ref().is_some_and(|given| editor.is_among(&given.view))
     }
@@ -380,12 +381,12 @@ impl Attribute {
     pub fn may_edit(&self, editor: Editor) -> bool {
         match &self.permissions {
             Some(given) if !(given.view.is_empty() && given.edit.is_empty()) => editor.is_among(&given.edit),
-            // Where nobody is named everybody is, for the two that one signs in with, and for others nobody.
+            // Without permissions, everyone may edit `username` and `email`, and no one any other attribute.
             _ => matches!(self.name.as_str(), USERNAME | EMAIL),
         }
     }
 
-    /// Whether it must be there when `editor` saves.
+    /// Whether it is required when `editor` saves the profile.
     pub fn is_required(&self, editor: Editor, scopes: &[String]) -> bool {
         self.name == USERNAME
             || self.required.as_ref().is_some_and(|required| {
@@ -416,7 +417,7 @@ impl Attribute {
     }
 }
 
-/// The attributes of a user as one map, user name, e-mail and names among them.
+/// Returns a user's attributes as one map, including username, email address and names.
 pub fn values_of(user: &User) -> MultiAttributes {
     let roots = [
         (USERNAME, Some(&user.username)),
@@ -439,7 +440,7 @@ pub fn set_values(user: &mut User, mut values: MultiAttributes) {
     user.attributes = values;
 }
 
-/// Writes what a user changed of himself: an address that is new is not confirmed.
+/// Applies a user's own change. A new email address is marked as unverified.
 pub fn set_own_values(user: &mut User, values: MultiAttributes) {
     let before = user.email.clone();
     set_values(user, values);
@@ -448,7 +449,7 @@ pub fn set_own_values(user: &mut User, values: MultiAttributes) {
     }
 }
 
-/// Lower-cases what identifies a user, drops empty values, and lets the e-mail address be the user name.
+/// Lower-cases username and email address, drops empty values, and applies email as username.
 fn normal(given: &MultiAttributes, email_as_username: bool) -> MultiAttributes {
     let mut normal = MultiAttributes::default();
     for (name, values) in given {
@@ -486,7 +487,7 @@ fn too_long(name: &str, value: &[String]) -> Vec<Fault> {
         .collect()
 }
 
-/// Keycloak keeps its errors in a hash map by message: scripts see them in its order.
+/// Sorts faults like Keycloak's hash map by message, whose order scripts see.
 fn ordered(mut faults: Vec<Fault>) -> Vec<Fault> {
     faults.sort_by_key(|fault| crate::java_order::bucket(&fault.message, 16));
     faults

@@ -38,10 +38,10 @@ use crate::{
 /// The `field` of the [`Error::Invalid`] that refuses a credential for a service account.
 pub const SERVICE_ACCOUNT_FIELD: &str = "serviceAccountClientId";
 
-/// Prefix of the user name of a client's service account.
+/// The prefix of a service account's username.
 pub const SERVICE_ACCOUNT: &str = "service-account-";
 
-/// A password that somebody else sets.
+/// A password that an administrator sets.
 #[derive(Clone, Debug)]
 pub struct NewPassword {
     /// The password.
@@ -50,7 +50,7 @@ pub struct NewPassword {
     pub temporary: bool,
 }
 
-/// A password or hash that comes with a user.
+/// A password or hash in a user's representation.
 struct NewCredential {
     credential: Credential,
     temporary: bool,
@@ -159,13 +159,13 @@ impl Core {
         audit: &Audit,
         realm: &RealmView,
         record: &UserRecord,
-        representation: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
+        build_update: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
     ) -> Result<(), Error> {
         let (given, ip) = (&representation(&record.user)?, &actor.request().ip);
         if given.credentials.is_some() {
-            // A hash is costly: what would be refused anyway is refused before it.
+            // Hashing is expensive, so validate first.
             judged(&self.store, realm, record, given, actor).await?;
-            // After the permission check: the answer tells whether a password is the user's current one.
+            // After the permission check: the response reveals whether a password is the user's current one.
             for new in given.credentials() {
                 let Some(password) = new.value.as_deref() else { continue };
                 let checked = self.meets_policy(realm, &record.user, &Secret::new(password), ip).await?;
@@ -181,9 +181,9 @@ impl Core {
         let (new, actions, policy) = (&new, &actions, &policy);
         let written = self
             .write_audited(audit, async |tx| {
-                // Laid over the user as he stands now: what came meanwhile and is not named here stays.
+                // Merge into the current row, so that concurrent changes to other fields are kept.
                 let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound("user"))?;
-                let given = &representation(&found.value.user)?;
+                let given = &build_update(&found.value.user)?;
                 let values = judged(&tx, realm, &found.value, given, actor).await?;
                 let mut user = found.value.user;
                 change(&mut user, values, given, actions.as_deref());
@@ -200,7 +200,8 @@ impl Core {
             })
             .await;
         if let Err(Error::Conflict { .. }) = written {
-            // Two requests at once may both have found a name free: the store decides, this says which it was.
+            // Two concurrent requests may both have found a name free. The store decides, and this finds which field
+            // conflicted.
             judged(&self.store, realm, record, given, actor).await?;
             return Err(Error::Conflict { what: "user", name: record.user.username.clone() });
         }
@@ -269,7 +270,7 @@ impl Core {
         self.set_password_audited(&audit, realm, &user.id, new, ip).await
     }
 
-    /// Creates the service account of a client within a transaction.
+    /// Builds the service account user of a client.
     pub(crate) fn service_account_of(client: &ClientUuid, client_id: &str, now: UnixMs) -> User {
         User {
             id: UserId::random(),
@@ -281,7 +282,8 @@ impl Core {
         }
     }
 
-    /// Refuses a user name or address that another user than `own` has; when both are taken the address is named.
+    /// Rejects a username or email address that a user other than `own` has. If both are taken, the email address is
+    /// reported.
     ///
     /// # Errors
     /// [`Error::Conflict`] (`email`, `username`).
@@ -294,7 +296,8 @@ impl Core {
         names::are_free(&self.store, realm, given, own).await
     }
 
-    /// Two requests at once may both have found a name free: the store decides, this says which it was.
+    /// Converts a store conflict into one that names the field. Two concurrent requests may both have found a name
+    /// free.
     async fn named_conflict<T>(
         &self,
         realm: &RealmView,
@@ -310,7 +313,7 @@ impl Core {
         }
     }
 
-    /// The credentials in a representation: passwords checked and hashed, hashes as they come.
+    /// Reads the credentials of a representation. Passwords are validated and hashed; hashes are stored as they are.
     async fn new_credentials(
         &self,
         realm: &RealmView,
@@ -323,7 +326,7 @@ impl Core {
         let mut new = Vec::new();
         for given in given.credentials() {
             let given = given.in_current_format()?;
-            // Keycloak looks at the switch of what is called a password alone.
+            // Keycloak reads `temporary` only from a credential of type `password`.
             let temporary = given.temporary == Some(true) && given.kind.as_deref() == Some(PASSWORD);
             let credential = match (given.value.as_deref(), (given.secret_data, given.credential_data)) {
                 (Some(password), _) => {
@@ -369,7 +372,7 @@ fn may_have_credentials(user: &User) -> Result<(), Error> {
     }
 }
 
-/// The groups that a new user joins: the realm's and those that his representation names by path.
+/// Returns a new user's groups: the realm's default groups and those that the representation names by path.
 fn joined(realm: &RealmView, given: &UserInput, actor: &Actor) -> Result<Vec<GroupId>, Error> {
     let mut groups = realm.realm.default_groups.clone();
     for path in given.groups.as_deref().unwrap_or_default() {
@@ -385,7 +388,7 @@ fn joined(realm: &RealmView, given: &UserInput, actor: &Actor) -> Result<Vec<Gro
     Ok(groups)
 }
 
-/// What the attributes of a user become under a representation.
+/// Validates an update and returns the user's new attributes.
 async fn judged(
     on: &impl Source,
     realm: &RealmView,
@@ -433,7 +436,7 @@ fn keep_enabled(realm: &RealmView, stored: &User, given: &UserInput) -> Result<(
     }
 }
 
-/// Lays over a user what a representation says; `actions` are its required actions.
+/// Applies a representation to a user. `actions` are its required actions.
 fn change(user: &mut User, values: MultiAttributes, given: &UserInput, actions: Option<&[String]>) {
     user_profile::set_values(user, values);
     user.email_verified = given.email_verified.unwrap_or(user.email_verified);
@@ -461,8 +464,8 @@ fn check(
     let change = Change {
         editor: Editor::Admin,
         stored: stored.map(|(_, values)| values),
-        given,
-        // The name goes with the address, or the old address would go on signing in.
+        submitted: given,
+        // The username follows the email address, or the old address would remain a valid login.
         username_editable: realm.realm.edit_username_allowed || email_as_username,
         email_as_username,
         scopes: &[],
@@ -470,8 +473,8 @@ fn check(
     realm.profile().check(&change).map_err(Error::Profile)
 }
 
-/// The attributes that a representation means: its own if it has them, else the stored ones, and over them
-/// the members that every user has.
+/// Returns the attributes of an update: the representation's, or else the stored ones, overridden by its username,
+/// email and name fields.
 fn given_attributes(given: &UserInput, stored: Option<&MultiAttributes>) -> MultiAttributes {
     let own = given.attributes.as_ref().map(MultiAttributesInput::to_attributes);
     let mut attributes = match (own, stored) {
@@ -495,7 +498,7 @@ fn given_attributes(given: &UserInput, stored: Option<&MultiAttributes>) -> Mult
         (user_attribute::LAST_NAME, &given.last_name),
     ] {
         if let Some(value) = value.as_deref() {
-            // A name of blanks alone is none.
+            // A name that consists only of spaces is empty.
             let is_none = matches!(name, user_attribute::FIRST_NAME | user_attribute::LAST_NAME)
                 && value.trim_matches(' ').is_empty();
             attributes.insert(name.to_owned(), vec![if is_none { String::new() } else { value.to_owned() }]);
@@ -504,7 +507,7 @@ fn given_attributes(given: &UserInput, stored: Option<&MultiAttributes>) -> Mult
     attributes
 }
 
-/// Required actions that the realm knows; Keycloak drops others without a word.
+/// Keeps the required actions that the realm has. Keycloak silently drops others.
 fn known_actions(realm: &RealmView, wanted: &[String]) -> Vec<String> {
     let mut known: Vec<String> = Vec::new();
     for action in wanted {

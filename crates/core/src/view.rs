@@ -1,4 +1,4 @@
-//! What a request needs of a realm, a client and a user: read once, shared, dropped when they change.
+//! The shared, immutable views of a realm, a client and a user that the caches hold.
 
 use std::sync::{Arc, OnceLock};
 
@@ -17,7 +17,7 @@ use crate::{
     user_profile::UserProfile,
 };
 
-/// A realm with everything that is its own, but for clients and users.
+/// A realm with all its contents except clients and users.
 #[derive(Debug)]
 pub struct RealmView {
     /// Its settings.
@@ -34,32 +34,32 @@ pub struct RealmView {
     pub components: Vec<Component>,
     /// Its client scopes.
     pub scopes: IndexMap<ScopeId, ClientScope, Hashing>,
-    /// Client scopes that new clients get, in order.
+    /// The default client scopes for new clients, in order.
     pub default_scopes: Vec<ScopeId>,
-    /// Client scopes that new clients may ask for, in order.
+    /// The optional client scopes for new clients, in order.
     pub optional_scopes: Vec<ScopeId>,
     /// Its roles and its clients' roles.
     pub roles: Roles,
     /// Its groups.
     pub groups: Groups,
-    /// The groups of its organizations: none gives its members anything outside of it.
+    /// The groups of its organizations. They grant their members nothing outside the organization.
     pub organization_groups: Groups,
     /// Its organizations.
     pub organizations: Organizations,
-    /// Client scopes that ask for organizations: every request looks whether it has one of them.
+    /// The client scopes that request organizations, precomputed because every request checks for them.
     pub organization_scopes: Vec<ScopeId>,
     /// Its keys, parsed.
     pub keys: KeyRing,
-    /// Its user profile, once somebody asked for it; see [`RealmView::profile`].
+    /// Its user profile, parsed on first use; see [`RealmView::profile`].
     pub profile: OnceLock<UserProfile>,
     /// Its client policies, compiled on first use; see [`RealmView::client_policies`].
     pub client_policies: OnceLock<ClientPolicies>,
-    /// What authority is made of there, once an administrator asked for something.
+    /// Its management clients and admin roles, resolved on the first admin request.
     pub management: OnceCell<Management>,
 }
 
 impl RealmView {
-    /// From what the store holds: parses the keys and builds the indexes.
+    /// Builds a view from the stored parts: parses the keys and builds the indexes.
     pub fn of(parts: RealmParts) -> Self {
         let (groups, organization_groups) = Groups::apart(parts.groups);
         let of_organizations = parts.client_scopes.iter().filter(|scope| are_asked_by(scope));
@@ -86,7 +86,7 @@ impl RealmView {
         }
     }
 
-    /// Its user profile: read from its components once, every login asks whether the person's is complete.
+    /// Returns its user profile. It is parsed only once, because every login checks whether the user's is complete.
     pub fn profile(&self) -> &UserProfile {
         self.profile.get_or_init(|| {
             let mut profile = UserProfile::of(&self.components);
@@ -107,30 +107,30 @@ impl RealmView {
         self.client_policies.get_or_init(|| ClientPolicies::of(&self.realm))
     }
 
-    /// The tree that a group stands in: the realm's own, or that of an organization.
+    /// Returns the tree that contains a group: the realm's or the organizations'.
     pub fn tree_of(&self, group: &GroupId) -> &Groups {
         let is_of_organization = self.organization_groups.find(group).is_some();
         if is_of_organization { &self.organization_groups } else { &self.groups }
     }
 
-    /// The client scope of that name.
+    /// Returns the client scope with that name.
     pub fn scope_by_name(&self, name: &str) -> Option<&ClientScope> {
         self.scopes.values().find(|scope| scope.name == name)
     }
 
-    /// The client scopes of those ids, those that are gone left out.
+    /// Returns the client scopes with those ids, skipping deleted ones.
     pub fn scopes_of<'a>(&'a self, ids: &'a [ScopeId]) -> impl Iterator<Item = &'a ClientScope> {
         ids.iter().filter_map(|id| self.scopes.get(id))
     }
 }
 
-/// A client with what belongs to it.
+/// A client with its version and scope mappings.
 #[derive(Debug)]
 pub struct ClientView {
     /// Its settings.
     pub client: Client,
     /// The version of its row, for updates.
     pub ver: i64,
-    /// Roles that its tokens may carry where it may not carry all.
+    /// The roles that its tokens may carry if full scope is not allowed.
     pub scope_mappings: Vec<RoleId>,
 }

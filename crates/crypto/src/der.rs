@@ -16,12 +16,12 @@ pub(crate) const SEQUENCE: u8 = 0x30;
 /// The error for input that does not parse.
 pub(crate) const BROKEN: Error = Error::KeyUnusable("broken DER");
 
-/// One element of `tag` around `parts`, one after the other.
+/// Encodes one element with `tag` and the concatenation of `parts` as content.
 pub(crate) fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let length: usize = parts.iter().map(|part| part.len()).sum();
     let bytes = length.to_be_bytes();
     let significant = &bytes[bytes.iter().position(|b| *b != 0).unwrap_or(bytes.len() - 1)..];
-    // Room for all of it at once: a vector that grows leaves copies of keys behind.
+    // Allocate once: a growing vector would leave copies of key material behind.
     let mut out = Vec::with_capacity(length + 10);
     out.push(tag);
     match significant {
@@ -38,7 +38,7 @@ pub(crate) fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     out
 }
 
-/// A non-negative INTEGER from big-endian bytes.
+/// Encodes big-endian bytes as a non-negative INTEGER.
 pub(crate) fn unsigned(bytes: &[u8]) -> Vec<u8> {
     let start = bytes.iter().position(|b| *b != 0).unwrap_or(bytes.len());
     match &bytes[start..] {
@@ -48,7 +48,7 @@ pub(crate) fn unsigned(bytes: &[u8]) -> Vec<u8> {
     }
 }
 
-/// The PKCS#1 or SEC 1 key inside a PKCS#8 `PrivateKeyInfo` (RFC 5208 §5).
+/// Returns the PKCS#1 or SEC 1 key inside a PKCS#8 `PrivateKeyInfo` (RFC 5208 §5).
 pub(crate) fn inside_pkcs8(pkcs8: &[u8]) -> Result<&[u8], Error> {
     let (_, info) = Any::from_der(pkcs8).map_err(|_| BROKEN)?;
     info.tag().assert_eq(Tag::Sequence).map_err(|_| BROKEN)?;
@@ -64,12 +64,12 @@ pub(crate) fn certificate(der: &[u8]) -> Result<X509Certificate<'_>, Error> {
     parser.parse(der).map(|(_, certificate)| certificate).map_err(|_| BROKEN)
 }
 
-/// When an X.509 certificate ends, in Unix seconds (RFC 5280 §4.1.2.5).
+/// Returns the expiry time of an X.509 certificate, in Unix seconds (RFC 5280 §4.1.2.5).
 pub(crate) fn end_of_certificate(der: &[u8]) -> Result<i64, Error> {
     Ok(certificate(der)?.validity().not_after.timestamp())
 }
 
-/// The bytes of a DER text: bare base64, or PEM of any label.
+/// Decodes DER from plain base64 or from PEM with any label.
 pub(crate) fn from_text(text: &str) -> Result<Vec<u8>, Error> {
     let body: String = text.lines().filter(|line| !line.trim_start().starts_with("-----")).collect();
     crate::encoding::from_base64(&body)

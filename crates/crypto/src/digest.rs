@@ -11,40 +11,41 @@ fn sized<const N: usize>(algorithm: &'static digest::Algorithm, data: &[u8]) -> 
     out
 }
 
-/// SHA-1, for identifiers that are defined by it: `x5t` (RFC 7515 §4.1.7), artifacts of SAML. It proves nothing.
+/// Computes SHA-1, only for identifiers that are defined by it: `x5t` (RFC 7515 §4.1.7) and SAML artifacts. It provides
+/// no security.
 pub fn sha1(data: &[u8]) -> [u8; 20] {
     sized(&digest::SHA1_FOR_LEGACY_USE_ONLY, data)
 }
 
-/// SHA-256.
+/// Computes SHA-256.
 pub fn sha256(data: &[u8]) -> [u8; 32] {
     sized(&digest::SHA256, data)
 }
 
-/// SHA-384.
+/// Computes SHA-384.
 pub fn sha384(data: &[u8]) -> [u8; 48] {
     sized(&digest::SHA384, data)
 }
 
-/// SHA-512.
+/// Computes SHA-512.
 pub fn sha512(data: &[u8]) -> [u8; 64] {
     sized(&digest::SHA512, data)
 }
 
-/// SHA-256 as base64url text: PKCE's S256, key ids, `ath`.
+/// Computes SHA-256 as base64url, for PKCE's S256, key ids and `ath`.
 pub fn sha256_base64url(data: &[u8]) -> String {
     encoding::base64url(&sha256(data))
 }
 
-/// HMAC-SHA-256, for keyed hashes of names and addresses.
+/// Computes HMAC-SHA-256, for keyed hashes of names and addresses.
 pub fn hmac_sha256(key: &[u8], data: &[u8]) -> [u8; 32] {
     let mut out = [0; 32];
     out.copy_from_slice(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), data).as_ref());
     out
 }
 
-/// A version 3 UUID in lower-case text form, of the data alone as Java makes one of bytes. MD5 is no protection: who
-/// needs one digests first.
+/// Returns the lower-case version 3 UUID of `data` without a namespace, like Java's `UUID.nameUUIDFromBytes`. MD5 does
+/// not protect the input: hash sensitive data first.
 pub fn name_uuid(data: &[u8]) -> String {
     let mut raw: [u8; 16] = Md5::digest(data).into();
     raw[6] = raw[6] & 0x0f | 0x30;

@@ -1,38 +1,38 @@
-//! Text forms of bytes: base64url, base64, hex, base32.
+//! Encodes and decodes base64url, base64, hex and base32.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 
 const BASE32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
-/// Unpadded base64url (RFC 7515 §2).
+/// Encodes as unpadded base64url (RFC 7515 §2).
 pub fn base64url(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// Appends unpadded base64url to a text.
+/// Appends unpadded base64url to a string.
 pub(crate) fn push_base64url(bytes: &[u8], text: &mut String) {
     URL_SAFE_NO_PAD.encode_string(bytes, text);
 }
 
-/// Reads unpadded base64url strictly: no padding, no spaces, no stray bits, so that a value has one form.
+/// Decodes unpadded base64url strictly (no padding, spaces or trailing bits), so that a value has exactly one encoding.
 pub fn from_base64url(text: &str) -> Option<Vec<u8>> {
     URL_SAFE_NO_PAD.decode(text).ok()
 }
 
-/// Padded standard base64.
+/// Encodes as padded standard base64.
 pub fn base64(bytes: &[u8]) -> String {
     STANDARD.encode(bytes)
 }
 
-/// Reads standard base64, white space skipped, padding optional: stored and pasted texts come in both ways.
+/// Decodes standard base64. Whitespace is skipped and padding is optional, because stored and pasted values vary.
 pub fn from_base64(text: &str) -> Option<Vec<u8>> {
     let mut bare = text.to_owned();
     bare.retain(|c| !c.is_ascii_whitespace());
     STANDARD_NO_PAD.decode(bare.trim_end_matches('=')).ok()
 }
 
-/// Lower-case hexadecimal.
+/// Encodes as lower-case hexadecimal.
 pub fn hex(bytes: &[u8]) -> String {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let digit = |nibble: u8| char::from(DIGITS[usize::from(nibble & 15)]);
@@ -46,7 +46,7 @@ pub fn from_hex(text: &str) -> Option<Vec<u8>> {
     digits.chunks(2).map(|pair| u8::try_from(pair[0] * 16 + pair[1]).ok()).collect()
 }
 
-/// Unpadded base32 (RFC 4648 §6), as authenticator apps read secrets.
+/// Encodes as unpadded base32 (RFC 4648 §6), the format of secrets in authenticator apps.
 pub fn base32(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len().div_ceil(5) * 8);
     for chunk in bytes.chunks(5) {
@@ -59,7 +59,7 @@ pub fn base32(bytes: &[u8]) -> String {
     out
 }
 
-/// Reads base32 of either case; spaces and padding are skipped, as people type them.
+/// Decodes base32 of either case, skipping the spaces and padding that users type.
 pub fn from_base32(text: &str) -> Option<Vec<u8>> {
     let (mut out, mut bits, mut held) = (Vec::with_capacity(text.len() * 5 / 8), 0u32, 0u32);
     for c in text.bytes().filter(|c| !matches!(c, b' ' | b'-' | b'=')) {

@@ -1,6 +1,6 @@
-//! Keystores of Java: files that hold a private key with its certificate, and certificates that are trusted.
+//! Writes Java keystores: files with a private key and its certificate, and with trusted certificates.
 //!
-//! PKCS#12 is RFC 7292 with PBES2 (RFC 8018) and an HMAC, JKS the older form of Java alone, whose protection is weak:
+//! PKCS#12 is RFC 7292 with PBES2 (RFC 8018) and an HMAC. JKS is the older, Java-specific format with weak protection;
 //! it is written for applications that read nothing else.
 
 mod jks;
@@ -11,28 +11,28 @@ use std::fmt;
 
 use crate::{Error, Secret};
 
-/// What a keystore holds.
+/// The contents of a keystore.
 #[derive(Debug)]
 pub struct Keystore<'a> {
-    /// A key of one's own.
+    /// The private key entry.
     pub own: Option<OwnKey<'a>>,
-    /// Certificates that are trusted: what each is called, and its DER.
+    /// Trusted certificates, each as an alias and its DER.
     pub trusted: Vec<(&'a str, &'a [u8])>,
-    /// What protects the file as a whole.
+    /// The password that protects the whole file.
     pub password: &'a Secret,
-    /// When it is made, in Unix milliseconds.
+    /// The creation time, in Unix milliseconds.
     pub now_ms: i64,
 }
 
 /// A private key with its certificate.
 pub struct OwnKey<'a> {
-    /// What it is called.
+    /// The entry's alias.
     pub alias: &'a str,
     /// An RSA key: PKCS#1 in DER.
     pub pkcs1: &'a [u8],
     /// Its certificate in DER.
     pub certificate: &'a [u8],
-    /// What protects the key.
+    /// The password that protects the key.
     pub password: &'a Secret,
 }
 
@@ -43,7 +43,7 @@ impl fmt::Debug for OwnKey<'_> {
 }
 
 impl Keystore<'_> {
-    /// As PKCS#12, which every platform reads.
+    /// Encodes the keystore as PKCS#12, which every platform reads.
     ///
     /// # Errors
     /// `KeyUnusable` when the library fails.
@@ -51,7 +51,7 @@ impl Keystore<'_> {
         pkcs12::written(self)
     }
 
-    /// As JKS, which Java reads.
+    /// Encodes the keystore as JKS, which Java reads.
     pub fn to_jks(&self) -> Vec<u8> {
         jks::written(self)
     }

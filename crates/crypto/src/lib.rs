@@ -1,10 +1,10 @@
-//! Signs, verifies, hashes, seals; JOSE, password hashes, OTP, random.
+//! Provides JOSE signatures, password hashes, OTPs, encryption at rest and random values.
 //!
-//! One library underneath, AWS-LC, but for Argon2, PBKDF2 and the HMACs of one-time passwords. Keys are parsed
-//! once; secrets wipe themselves and print as `…`; whatever comes from outside has a size or cost limit.
+//! Everything uses AWS-LC, except Argon2, PBKDF2 and the HMACs of one-time passwords. Keys are parsed once. Secrets are
+//! zeroized on drop and print as `…`. All external input has a size or cost limit.
 //!
-//! It refuses to know realms, clients or users, to read the clock, and to let a token choose how it is
-//! verified.
+//! This crate does not depend on realms, clients or users, does not read the clock, and never lets a token choose how
+//! it is verified.
 
 pub mod digest;
 pub mod encoding;

@@ -1,7 +1,7 @@
 //! One-time passwords: HOTP (RFC 4226) and TOTP (RFC 6238), stored as Keycloak stores them.
 //!
-//! A check says *which* step or counter matched, so that the caller can take each code once. This file keeps
-//! no state and reads no clock.
+//! Verification returns the step or counter that matched, so that the caller can accept each OTP only once. This module
+//! keeps no state and reads no clock.
 
 use std::fmt;
 
@@ -13,10 +13,10 @@ use zeroize::{Zeroize, ZeroizeOnDrop};
 
 use crate::{Error, digest, encoding, random};
 
-/// The widest window that is looked through, so that a realm's setting cannot make guessing easy or costly.
+/// The maximum look-around window, so that a realm's setting cannot make guessing easy or verification costly.
 const MAX_WINDOW: u32 = 100;
 
-/// The HMAC inside, by Keycloak's names.
+/// The HMAC algorithm, with Keycloak's names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the names are Keycloak's")]
 pub enum OtpAlgorithm {
@@ -27,7 +27,7 @@ pub enum OtpAlgorithm {
 }
 
 impl OtpAlgorithm {
-    /// The `algorithm` parameter of an `otpauth:` URI.
+    /// Returns the `algorithm` parameter of an `otpauth:` URI.
     pub fn uri_name(self) -> &'static str {
         match self {
             Self::HmacSHA1 => "SHA1",
@@ -37,7 +37,7 @@ impl OtpAlgorithm {
     }
 }
 
-/// What advances the code.
+/// The moving factor of an OTP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OtpKind {
@@ -52,9 +52,9 @@ pub enum OtpKind {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct OtpParameters {
-    /// What advances the code.
+    /// TOTP or HOTP.
     pub sub_type: OtpKind,
-    /// Digits of a code: 6 or 8.
+    /// The number of digits: 6 or 8.
     pub digits: u32,
     /// The next counter of HOTP; 0 for TOTP.
     #[serde(default)]
@@ -62,7 +62,7 @@ pub struct OtpParameters {
     /// Seconds of a TOTP step; 0 for HOTP.
     #[serde(default)]
     pub period: u64,
-    /// The HMAC inside.
+    /// The HMAC algorithm.
     pub algorithm: OtpAlgorithm,
     /// `BASE32` when the stored value is base32; absent when its characters are the secret's bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -84,7 +84,7 @@ pub struct Otp {
 }
 
 impl Otp {
-    /// A credential with a new secret of 20 characters of `[A-Za-z0-9]`, as Keycloak makes it.
+    /// Generates a credential with a secret of 20 characters of `[A-Za-z0-9]`, as Keycloak does.
     ///
     /// # Errors
     /// `OtpMalformed` for parameters out of range.
@@ -93,10 +93,10 @@ impl Otp {
         Self::new(parameters, random::alphanumeric(20))
     }
 
-    /// A credential from its parameters and stored secret value.
+    /// Creates a credential from its parameters and stored secret value.
     ///
     /// # Errors
-    /// `OtpMalformed` names the member out of range.
+    /// `OtpMalformed` with the name of the field that is out of range.
     pub fn new(parameters: OtpParameters, value: String) -> Result<Self, Error> {
         if !matches!(parameters.digits, 6 | 8) {
             return Err(Error::OtpMalformed("digits"));
@@ -116,7 +116,7 @@ impl Otp {
     /// Reads Keycloak's `credentialData` and `secretData`.
     ///
     /// # Errors
-    /// `OtpMalformed` names the member.
+    /// `OtpMalformed` with the name of the invalid field.
     pub fn from_keycloak(credential_data: &str, secret_data: &str) -> Result<Self, Error> {
         let parameters =
             serde_json::from_str(credential_data).map_err(|_| Error::OtpMalformed("credentialData"))?;
@@ -125,44 +125,44 @@ impl Otp {
         Self::new(parameters, std::mem::take(&mut data.value))
     }
 
-    /// Keycloak's `credentialData`.
+    /// Returns Keycloak's `credentialData`.
     ///
     /// # Panics
-    /// Never: plain members always serialise.
+    /// Never: plain fields always serialize.
     pub fn credential_data(&self) -> String {
-        serde_json::to_string(&self.parameters).expect("plain members always serialise")
+        serde_json::to_string(&self.parameters).expect("plain fields always serialize")
     }
 
-    /// Keycloak's `secretData`.
+    /// Returns Keycloak's `secretData`.
     ///
     /// # Panics
-    /// Never: plain members always serialise.
+    /// Never: plain fields always serialize.
     pub fn secret_data(&self) -> String {
         let data = SecretData { value: self.value.clone() };
-        serde_json::to_string(&data).expect("a text always serialises")
+        serde_json::to_string(&data).expect("a string always serializes")
     }
 
-    /// The parameters.
+    /// Returns the parameters.
     pub fn parameters(&self) -> &OtpParameters {
         &self.parameters
     }
 
-    /// The stored secret value, as a set-up form carries it.
+    /// Returns the stored secret value, as the setup form submits it.
     pub fn secret_value(&self) -> &str {
         &self.value
     }
 
-    /// The secret in base32, as a person types it into an authenticator app.
+    /// Returns the secret in base32, for manual entry in an authenticator app.
     pub fn secret_base32(&self) -> String {
         encoding::base32(&self.secret)
     }
 
-    /// The TOTP step that `now_secs` (Unix seconds) falls into.
+    /// Returns the TOTP step that contains `now_secs` (Unix seconds).
     pub fn step_at(&self, now_secs: u64) -> u64 {
         now_secs / self.parameters.period.max(1)
     }
 
-    /// The code of one step or counter (RFC 4226 §5.3).
+    /// Computes the OTP for one step or counter (RFC 4226 §5.3).
     pub fn code_at(&self, moving_factor: u64) -> String {
         let message = moving_factor.to_be_bytes();
         let hash = match self.parameters.algorithm {
@@ -182,28 +182,28 @@ impl Otp {
         mac.finalize().into_bytes().to_vec()
     }
 
-    /// The step that `code` belongs to, at most `window` steps before or after `now_secs` (Unix seconds).
+    /// Returns the step that `code` matches, at most `window` steps before or after `now_secs` (Unix seconds).
     ///
-    /// The caller remembers the step: the same code must not be taken twice (RFC 6238 §5.2).
+    /// The caller must record the step to prevent replay (RFC 6238 §5.2).
     pub fn matched_step(&self, code: &str, now_secs: u64, window: u32) -> Option<u64> {
         let (now, window) = (self.step_at(now_secs), u64::from(window.min(MAX_WINDOW)));
         self.matched(code, now.saturating_sub(window)..=now.saturating_add(window))
     }
 
-    /// The counter that `code` belongs to, at most `window` ahead of the stored one (RFC 4226 §7.4).
+    /// Returns the counter that `code` matches, at most `window` ahead of the stored one (RFC 4226 §7.4).
     ///
-    /// The caller stores the counter after it, so that neither this code nor an earlier one is taken again.
+    /// The caller must store the next counter, so that neither this OTP nor an earlier one is accepted again.
     pub fn matched_counter(&self, code: &str, window: u32) -> Option<u64> {
         let next = self.parameters.counter;
         self.matched(code, next..=next.saturating_add(u64::from(window.min(MAX_WINDOW))))
     }
 
-    /// Moves HOTP past a counter that matched.
+    /// Advances the HOTP counter past a matched value.
     pub fn set_counter(&mut self, next: u64) {
         self.parameters.counter = next;
     }
 
-    /// Every candidate is computed and compared in full: the time tells nothing about which one matched.
+    /// Computes and compares every candidate in full, so that timing does not reveal which one matched.
     fn matched(&self, code: &str, candidates: std::ops::RangeInclusive<u64>) -> Option<u64> {
         let mut found = None;
         for factor in candidates {

@@ -1,4 +1,4 @@
-//! Random values, all from the operating system's generator by way of AWS-LC.
+//! Random values from the operating system's generator, through AWS-LC.
 
 use aws_lc_rs::rand;
 
@@ -9,26 +9,26 @@ const ALPHANUMERIC: &[u8; 62] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrst
 /// Fills `out` with random bytes.
 ///
 /// # Panics
-/// When the operating system gives no randomness: nothing safe can be done without it.
+/// Panics if the operating system provides no randomness, because nothing is safe without it.
 pub fn fill(out: &mut [u8]) {
-    rand::fill(out).expect("the operating system gives randomness");
+    rand::fill(out).expect("the operating system provides randomness");
 }
 
-/// `N` random bytes.
+/// Returns `N` random bytes.
 pub fn bytes<const N: usize>() -> [u8; N] {
     let mut out = [0; N];
     fill(&mut out);
     out
 }
 
-/// `n_bytes` random bytes as unpadded base64url text.
+/// Returns `n_bytes` random bytes as unpadded base64url.
 pub fn base64url(n_bytes: usize) -> String {
     let mut out = vec![0; n_bytes];
     fill(&mut out);
     encoding::base64url(&out)
 }
 
-/// A version 4 UUID in lower-case text form (RFC 9562 §5.4).
+/// Returns a lower-case version 4 UUID (RFC 9562 §5.4).
 pub fn uuid() -> String {
     let mut raw: [u8; 16] = bytes();
     raw[6] = raw[6] & 0x0f | 0x40;
@@ -37,12 +37,12 @@ pub fn uuid() -> String {
     [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
 }
 
-/// `n` characters of `[A-Za-z0-9]`, each equally likely (5.95 bits each).
+/// Returns `n` uniformly random characters of `[A-Za-z0-9]` (5.95 bits each).
 pub fn alphanumeric(n: usize) -> String {
     let mut out = String::with_capacity(n);
     while out.len() < n {
         let pool: [u8; 128] = bytes();
-        // Six bits that name no character are dropped: a modulus would favour the first ones.
+        // Rejection sampling: reducing the six bits modulo 62 would favor the first characters.
         let drawn = pool.iter().filter_map(|byte| ALPHANUMERIC.get(usize::from(byte & 63)));
         out.extend(drawn.take(n - out.len()).map(|&c| char::from(c)));
     }

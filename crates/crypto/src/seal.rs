@@ -1,13 +1,13 @@
-//! Sealing: AES-256-GCM under keys that know each other by id.
+//! Seals data with AES-256-GCM under keys that are identified by id.
 //!
-//! A [`MasterKeys`] set comes from configuration and wraps [`DataKey`]s, which seal what is stored or handed to
-//! browsers. A data key derives subkeys per purpose and context, so that a value sealed for one place never
-//! opens in another. Text form: `v1.<key id>.<base64url(nonce, ciphertext, tag)>`; binary form for cookies:
-//! version byte, nonce, ciphertext, tag (41 bytes more than the plaintext).
+//! [`MasterKeys`] come from the configuration and wrap [`DataKey`]s, which seal data that is stored or sent to
+//! browsers. A data key derives subkeys per purpose and context, so that a value sealed for one context never opens in
+//! another. The text form is `v1.<key id>.<base64url(nonce, ciphertext, tag)>`. The binary form for cookies is a
+//! version byte, nonce, ciphertext and tag (41 bytes more than the plaintext).
 //!
-//! Every message has a key of its own, derived from the sealing key and the first half of a 24-byte random
-//! nonce: with 12 bytes alone a busy realm would come near the 2³² messages after which random nonces of
-//! AES-GCM are no longer safe. Key ids are derived from the keys and tell nothing about them.
+//! Every message has its own key, derived from the sealing key and the first half of a 24-byte random nonce. With only
+//! 12 bytes, a busy realm would approach the 2³² messages after which random AES-GCM nonces are unsafe. Key ids are
+//! derived from the keys and reveal nothing about them.
 
 use std::fmt;
 
@@ -36,7 +36,7 @@ pub struct DataKey {
 }
 
 impl DataKey {
-    /// A new random key.
+    /// Generates a random key.
     pub fn generate() -> Self {
         Self::from_bytes(random::bytes())
     }
@@ -47,12 +47,12 @@ impl DataKey {
         Self { id: encoding::base64url(&id[..9]), key }
     }
 
-    /// Its id: 12 characters that appear in sealed texts.
+    /// Returns the key id: 12 characters that appear in sealed strings.
     pub fn id(&self) -> &str {
         &self.id
     }
 
-    /// The subkey for one purpose in one context, say `("auth session", realm id)`.
+    /// Derives the subkey for one purpose in one context, for example `("auth session", realm id)`.
     #[must_use]
     pub fn derive(&self, purpose: &str, context: &str) -> Self {
         let length = (purpose.len() as u64).to_be_bytes();
@@ -62,7 +62,7 @@ impl DataKey {
         Self::from_bytes(key)
     }
 
-    /// A keyed hash of `data` under this key, for names that must be found again but not read.
+    /// Returns a keyed hash of `data`, for names that must be looked up but not be readable.
     pub fn keyed_hash(&self, data: &[u8]) -> [u8; 32] {
         let mut key = [0; KEY_LEN];
         expand(&self.key, &[b"keyraft keyed hash"], &mut key);
@@ -71,16 +71,16 @@ impl DataKey {
         hash
     }
 
-    /// Seals into text; `aad` says where the text belongs and must be given again to open it.
+    /// Seals into a string. `aad` identifies its context and must be passed again to open it.
     pub fn seal(&self, aad: &[u8], plaintext: &[u8]) -> String {
         let sealed = self.seal_message(aad, plaintext, Vec::new());
         format!("{TEXT_VERSION}.{}.{}", self.id, encoding::base64url(&sealed))
     }
 
-    /// Opens what [`DataKey::seal`] gave.
+    /// Opens the output of [`DataKey::seal`].
     ///
     /// # Errors
-    /// `SealMalformed`; `SealKeyUnknown` for texts of another key; `SealBroken` for changed texts and other `aad`.
+    /// `SealMalformed`; `SealKeyUnknown` if another key sealed it; `SealBroken` if it was modified or `aad` differs.
     pub fn open(&self, aad: &[u8], text: &str) -> Result<Vec<u8>, Error> {
         let (id, sealed) = split_text(text)?;
         if id != self.id {
@@ -94,10 +94,10 @@ impl DataKey {
         self.seal_message(aad, plaintext, vec![BINARY_VERSION])
     }
 
-    /// Opens what [`DataKey::seal_bytes`] gave.
+    /// Opens the output of [`DataKey::seal_bytes`].
     ///
     /// # Errors
-    /// `SealMalformed`; `SealBroken` for changed bytes, other keys and other `aad`.
+    /// `SealMalformed`; `SealBroken` if the bytes were modified, or the key or `aad` differs.
     pub fn open_bytes(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, Error> {
         match sealed {
             [BINARY_VERSION, message @ ..] => self.open_message(aad, message),
@@ -129,7 +129,7 @@ impl DataKey {
         Ok(buffer)
     }
 
-    /// The key and inner nonce of one message.
+    /// Derives the key and inner nonce of one message.
     fn message_cipher(&self, nonce: &[u8; NONCE_LEN]) -> (LessSafeKey, Nonce) {
         let (prefix, inner) = nonce.split_at(12);
         let mut iv = [0; 12];
@@ -148,7 +148,7 @@ impl fmt::Debug for DataKey {
     }
 }
 
-/// The operator's keys: the first seals, all open, so that keys can be rotated. Never stored.
+/// The operator's keys, which are never stored. The first one seals and all of them open, so that keys can be rotated.
 #[derive(Clone)]
 pub struct MasterKeys(DataKeys);
 
@@ -162,13 +162,12 @@ impl MasterKeys {
         DataKeys::new(keys).map(Self)
     }
 
-    /// The key that seals.
+    /// Returns the key that seals.
     pub fn current(&self) -> &DataKey {
         self.0.current()
     }
 
-    /// Secret bytes for one purpose, of each key in order: whoever holds the keys can make them, nobody can lead them
-    /// back.
+    /// Derives secret bytes for one purpose from each key, in order. The derivation is deterministic and one-way.
     pub fn derive(&self, purpose: &str) -> Vec<[u8; KEY_LEN]> {
         self.0.0.iter().map(|key| key.derive("keyraft master key", purpose).key).collect()
     }
@@ -178,7 +177,7 @@ impl MasterKeys {
         self.0.seal(aad, plaintext)
     }
 
-    /// Opens with whichever key sealed.
+    /// Opens a value with the key that sealed it.
     ///
     /// # Errors
     /// As [`DataKey::open`].
@@ -186,7 +185,7 @@ impl MasterKeys {
         self.0.open(aad, text)
     }
 
-    /// Whether `text` was sealed with an older key and should be sealed anew.
+    /// Whether `text` was sealed with an older key and should be resealed.
     pub fn is_stale(&self, text: &str) -> bool {
         split_text(text).is_ok_and(|(id, _)| id != self.current().id)
     }
@@ -214,12 +213,12 @@ impl fmt::Debug for MasterKeys {
     }
 }
 
-/// Several data keys: the first seals, all open, so that data keys can be rotated.
+/// A set of data keys. The first one seals and all of them open, so that data keys can be rotated.
 #[derive(Debug, Clone)]
 pub struct DataKeys(Vec<DataKey>);
 
 impl DataKeys {
-    /// The first key seals.
+    /// Creates a set whose first key seals.
     ///
     /// # Errors
     /// `NoSealingKey` for an empty list.
@@ -227,7 +226,7 @@ impl DataKeys {
         if keys.is_empty() { Err(Error::NoSealingKey) } else { Ok(Self(keys)) }
     }
 
-    /// The key that seals.
+    /// Returns the key that seals.
     pub fn current(&self) -> &DataKey {
         &self.0[0]
     }
@@ -237,7 +236,7 @@ impl DataKeys {
         self.current().seal(aad, plaintext)
     }
 
-    /// Opens with whichever key sealed.
+    /// Opens a value with the key that sealed it.
     ///
     /// # Errors
     /// As [`DataKey::open`].
@@ -247,7 +246,7 @@ impl DataKeys {
         key.ok_or_else(|| Error::SealKeyUnknown(id.chars().take(32).collect()))?.open(aad, text)
     }
 
-    /// The set of subkeys for one purpose in one context.
+    /// Derives the set of subkeys for one purpose in one context.
     #[must_use]
     pub fn derive(&self, purpose: &str, context: &str) -> Self {
         Self(self.0.iter().map(|key| key.derive(purpose, context)).collect())
@@ -258,7 +257,7 @@ impl DataKeys {
         self.current().seal_bytes(aad, plaintext)
     }
 
-    /// Opens bytes with whichever key sealed them.
+    /// Opens bytes with the key that sealed them.
     ///
     /// # Errors
     /// As [`DataKey::open_bytes`].
@@ -294,12 +293,12 @@ fn split_text(text: &str) -> Result<(&str, &str), Error> {
     rest.and_then(|rest| rest.split_once('.')).ok_or(Error::SealMalformed)
 }
 
-/// Whether a text has the form of a sealed one; not whether it opens.
+/// Whether a string has the format of a sealed value. It may still fail to open.
 pub fn is_sealed(text: &str) -> bool {
     split_text(text).is_ok()
 }
 
-/// HKDF-Expand (RFC 5869 §2.3) of a key that is uniformly random already.
+/// Applies HKDF-Expand (RFC 5869 §2.3) to a key that is already uniformly random.
 fn expand(key: &[u8; KEY_LEN], info: &[&[u8]], out: &mut [u8; KEY_LEN]) {
     fill_from(&Prk::new_less_safe(HKDF_SHA256, key), info, out);
 }
@@ -311,8 +310,8 @@ fn fill_from(prk: &Prk, info: &[&[u8]], out: &mut [u8; KEY_LEN]) {
             KEY_LEN
         }
     }
-    let okm = prk.expand(info, Length).expect("32 bytes are within what HKDF-SHA-256 gives");
-    okm.fill(out).expect("the buffer has the length that was asked for");
+    let okm = prk.expand(info, Length).expect("32 bytes are within the output limit of HKDF-SHA-256");
+    okm.fill(out).expect("the buffer has the requested length");
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Secret text: a password or client secret on its way through the program.
+//! A wrapper for passwords and client secrets in memory.
 
 use std::fmt;
 
@@ -7,31 +7,32 @@ use zeroize::{Zeroize, ZeroizeOnDrop};
 
 use crate::digest;
 
-/// Text that wipes itself on drop and never shows in logs.
+/// A string that is zeroized on drop and never appears in logs.
 ///
-/// There is no `Display`, no `Serialize` and no `==`: whoever needs the text says [`Secret::expose`].
+/// It has no `Display`, `Serialize` or `==`: reading it requires [`Secret::expose`].
 #[derive(Clone, Default, Zeroize, ZeroizeOnDrop)]
 pub struct Secret(String);
 
 impl Secret {
-    /// Takes `text` in; the caller's copy, if there is one, stays the caller's to wipe.
+    /// Wraps `text`. Wiping any other copy is up to the caller.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// The text itself.
+    /// Returns the secret string.
     pub fn expose(&self) -> &str {
         &self.0
     }
 
-    /// Whether nothing was given.
+    /// Whether the secret is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether both texts are equal, in a time that tells nothing about where or how long they differ.
+    /// Whether both strings are equal. The timing reveals neither the position of a difference nor a difference in
+    /// length.
     pub fn matches(&self, other: &str) -> bool {
-        // Digests have one length: comparing the texts would stop early at different lengths.
+        // Digests have a fixed length; comparing the strings would return early if their lengths differ.
         digest::constant_time_eq(&digest::sha256(self.0.as_bytes()), &digest::sha256(other.as_bytes()))
     }
 }

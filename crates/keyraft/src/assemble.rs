@@ -1,8 +1,8 @@
-//! Puts the rooms together: the only file that knows every one of them.
+//! Assembles the server from its crates. This is the only module that depends on all of them.
 //!
-//! `commands::start` calls [`open`] once settings are judged and sockets are bound, serves [`House::router`] on
-//! them, shows [`House::probe`] on the management port, and calls [`House::close`] after the last request.
-//! Nothing here listens, logs to the person or handles signals.
+//! `commands::start` calls [`open`] once the settings are validated and the sockets are bound, serves [`House::router`]
+//! on them, exposes [`House::probe`] on the management port, and calls [`House::close`] after the last request. Nothing
+//! here listens on a socket, prints to the terminal or handles signals.
 
 use std::{
     sync::Arc,
@@ -16,10 +16,10 @@ use keyraft_cluster::{Cluster, Operators};
 use keyraft_core::{
     Core, bootstrap,
     copies::Copies,
+    database_backing::Rows,
     jobs::Job,
     loops::{Loops, Pulse},
     outbound::Outbound,
-    rows::Rows,
     seal::{self, OpenError, Opened},
 };
 use keyraft_crypto::{
@@ -40,16 +40,16 @@ use crate::{
     sessions,
 };
 
-/// How often a database that was away at the start is tried.
+/// The retry interval for a database that was unavailable at startup.
 const CATCH_UP_EVERY: Duration = Duration::from_millis(500);
 
 /// The interval at which a node checks that its database server still accepts writes.
 const PRIMARY_CHECK: Duration = Duration::from_secs(1);
 
-/// How long a first start waits for its database.
+/// The time that a first start waits for its database.
 const FIRST_ANSWER: Duration = Duration::from_mins(1);
 
-/// The rooms, open.
+/// The assembled server.
 pub(crate) struct House {
     router: Router,
     core: Core,
@@ -57,16 +57,17 @@ pub(crate) struct House {
     made_administrator: bool,
 }
 
-/// How often a node that starts looks whether its cluster has a leader.
+/// The interval at which a starting node checks whether its cluster has a leader.
 const LOOK_FOR_LEADER: Duration = Duration::from_millis(50);
 
-/// Opens the rooms: store (migrated), cluster, core; makes `master` and the first administrator of
-/// `config.bootstrap_admin` in an empty database; with `import`, imports the realms in `<data_dir>/import`. A node of
-/// a cluster is open once it has its place in it; `operators` lead to it meanwhile, and its log runs on `cluster`. What
-/// goes on in the background is among `loops`.
+/// Opens the store (migrated), the cluster and the core.
+///
+/// In an empty database, creates `master` and the initial admin from `config.bootstrap_admin`. With `import`, imports
+/// the realms in the import directory. On a cluster node, returns once the node has joined; `operators` can reach it in
+/// the meantime, and its log runs on `cluster`. Background tasks are registered in `loops`.
 ///
 /// # Errors
-/// What could not be opened.
+/// Fails if the store or its keys cannot be opened.
 pub(crate) async fn open(
     config: &Config,
     import: bool,
@@ -74,20 +75,20 @@ pub(crate) async fn open(
     loops: Loops,
     cluster: Handle,
 ) -> anyhow::Result<House> {
-    let Opened { store, keys, is_away } = open_store_or_kept(config).await?;
+    let Opened { store, keys, is_unavailable } = open_store_or_kept(config).await?;
     let mut sessions = sessions::settings(config, &store, operators)?;
     sessions.backing = Some(Arc::new(Rows::new(store.clone())));
     sessions.runtime = Some(cluster);
-    let cluster = Cluster::open(sessions).await.context("the session log cannot be opened")?;
+    let cluster = Cluster::open(sessions).await.context("failed to open the session log")?;
     let core = core_over(config, store, cluster, keys)?;
-    let made_administrator = if is_away {
+    let made_administrator = if is_unavailable {
         begin(&loops, "schema", &core, catch_up);
         false
     } else {
         crate::commands::warn_of_lockout(&core.store).await?;
         crate::commands::first_start(&core, config, import, time(&core).await?).await?
     };
-    // They end when the store is closed.
+    // These tasks end when the store is closed.
     begin(&loops, "changes", &core, keyraft_core::changes::follow);
     begin(&loops, "primary", &core, follow_primary);
     begin(&loops, "disk cache", &core, keyraft_core::copies::fill::run);
@@ -103,7 +104,7 @@ pub(crate) async fn open(
     Ok(House { router, core, loops, made_administrator })
 }
 
-/// Begins work in the background that needs the rooms.
+/// Spawns a supervised background task that uses the core.
 fn begin<Running>(loops: &Loops, name: &'static str, core: &Core, work: fn(Core, Pulse) -> Running)
 where
     Running: Future<Output = ()> + Send + 'static,
@@ -112,7 +113,7 @@ where
     loops.start(name, move |pulse| work(core.clone(), pulse));
 }
 
-/// What one node does for all.
+/// Returns the jobs that run on one node for the whole cluster.
 fn jobs(core: &Core) -> Vec<Job> {
     let mut jobs = keyraft_core::jobs::own();
     jobs.push(keyraft_login::logout::job(protocols(core)));
@@ -124,8 +125,8 @@ fn protocols(core: &Core) -> Protocols {
     Protocols::new(Arc::new(OpenIdConnect::new(core.clone())))
 }
 
-/// The log's time. It tells nobody before there is a leader, and the first elections may take a while; a node alone
-/// leads at once.
+/// Returns the cluster's time, waiting for a leader first. The first election may take a while; a single node leads
+/// immediately.
 async fn time(core: &Core) -> anyhow::Result<UnixMs> {
     loop {
         match core.cluster.view().await {
@@ -133,19 +134,21 @@ async fn time(core: &Core) -> anyhow::Result<UnixMs> {
             Err(keyraft_cluster::Error::NoQuorum | keyraft_cluster::Error::Away(_)) => {
                 tokio::time::sleep(LOOK_FOR_LEADER).await;
             }
-            Err(error) => return Err(error).context("the session log tells no time"),
+            Err(error) => return Err(error).context("failed to read the time from the session log"),
         }
     }
 }
 
-/// As [`open_store`]; a node that has been at this database before starts without it too, and one that never was waits for
-/// it a while: whoever starts both at once has a server that is there first.
+/// Like [`open_store`], but a node that has used this database before also starts while it is unavailable.
+///
+/// A first start waits for the database for a while, because a server that is started together with its database is
+/// usually up first.
 async fn open_store_or_kept(config: &Config) -> anyhow::Result<Opened> {
     let (settings, masters) = (store_settings(config)?, master_keys(config)?);
     let kept = config.general.data_dir.join("data.keys");
     let (began, mut told) = (Instant::now(), String::new());
     loop {
-        let error = match seal::open_store_or_kept(&settings, &masters, "start", &kept).await {
+        let error = match seal::open_store_or_saved_keys(&settings, &masters, "start", &kept).await {
             Err(OpenError::Store(error @ StoreError::Unavailable { .. }))
                 if began.elapsed() < FIRST_ANSWER && error.tls_failure().is_none() =>
             {
@@ -155,14 +158,14 @@ async fn open_store_or_kept(config: &Config) -> anyhow::Result<Opened> {
         };
         let why = format!("{:#}", anyhow::Error::new(error));
         if why != told {
-            tracing::warn!("a first start needs its database, and waits for it: {why}");
+            tracing::warn!("waiting for the database, which the first start requires: {why}");
             told = why;
         }
         tokio::time::sleep(CATCH_UP_EVERY).await;
     }
 }
 
-/// Brings the schema up to date once a database answers that was away at the start.
+/// Migrates the schema once a database that was unavailable at startup responds.
 async fn catch_up(core: Core, pulse: Pulse) {
     while !core.store.is_closed() {
         // A migration may take longer than a task may be silent before the liveness probe fails.
@@ -175,7 +178,7 @@ async fn catch_up(core: Core, pulse: Pulse) {
         };
         match result {
             Ok(()) => return,
-            Err(error) => tracing::debug!(%error, "the database is still away"),
+            Err(error) => tracing::debug!(%error, "the database is still unavailable"),
         }
         pulse.tick();
         tokio::time::sleep(CATCH_UP_EVERY).await;
@@ -200,16 +203,16 @@ fn master_keys(config: &Config) -> anyhow::Result<MasterKeys> {
         .context("master_key")
 }
 
-/// Opens the store, migrated, its secrets readable.
+/// Opens and migrates the store, and unwraps its data keys.
 ///
 /// # Errors
-/// What could not be opened.
+/// Fails if the store or its keys cannot be opened.
 pub(crate) async fn open_store(config: &Config) -> anyhow::Result<(Db, DataKeys)> {
     let settings = store_settings(config)?;
     seal::open_store(&settings, &master_keys(config)?, "start").await.map_err(|error| explain(config, error))
 }
 
-/// Turns a failure of database TLS into a problem with the lines that resolve it.
+/// Turns a database TLS failure into a problem that lists the settings that fix it.
 fn explain(config: &Config, error: OpenError) -> anyhow::Error {
     let OpenError::Store(store) = &error else {
         return anyhow::Error::new(error).context("the database cannot be opened");
@@ -229,10 +232,10 @@ fn explain(config: &Config, error: OpenError) -> anyhow::Error {
     Problems(vec![problem]).into()
 }
 
-/// Where the database is and how much of it to use.
+/// Returns the database's URL and pool settings.
 ///
 /// # Errors
-/// None that judging the settings has not found before.
+/// Fails only on problems that configuration validation has already reported.
 pub(crate) fn store_settings(config: &Config) -> Result<keyraft_store::Settings, Problems> {
     let url = match config.database_target().map_err(|problem| Problems(vec![problem]))? {
         Target::Sqlite(path) => format!("sqlite:{}", path.display()),
@@ -249,29 +252,29 @@ pub(crate) fn store_settings(config: &Config) -> Result<keyraft_store::Settings,
     Ok(settings)
 }
 
-/// The operations over an open store and an open cluster.
+/// Creates the core from an open store and an open cluster.
 ///
 /// # Errors
-/// When the machine gives no threads or no TLS.
+/// Fails if threads cannot be spawned or TLS cannot be initialized.
 pub(crate) fn core_over(
     config: &Config,
     store: Db,
     cluster: Cluster,
     keys: DataKeys,
 ) -> anyhow::Result<Core> {
-    let hasher = Hasher::start().context("no threads for password hashing")?;
+    let hasher = Hasher::start().context("failed to start the password hashing threads")?;
     let outbound =
         Outbound::with(config.outbound.guard(config.mode), config.outbound.recaptcha(), config.egress()?)
-            .context("no client for outbound requests")?;
+            .context("failed to create the client for outbound requests")?;
     let copies = Copies::open(&config.general.data_dir.join("copies"), &keys);
     Ok(Core::with_copies(store, cluster, hasher, keys, outbound, copies))
 }
 
-/// What to do about a server without an administrator.
+/// The hint for a server without an admin user.
 pub(crate) const NOBODY_GOVERNS: &str =
-    "nobody may govern this server yet: keyraft bootstrap-admin user makes an administrator";
+    "this server has no admin user yet; create one with keyraft bootstrap-admin user";
 
-/// Who the settings name as the first administrator.
+/// Returns the initial admin from the settings.
 pub(crate) fn first_admin(config: &Config) -> bootstrap::FirstAdmin {
     let admin = &config.bootstrap_admin;
     bootstrap::FirstAdmin {
@@ -299,14 +302,14 @@ fn router(config: &Config, core: &Core) -> Router {
     layers(router, names, Realms(core.clone()))
 }
 
-/// Everything below a path. A nested router answers at the path itself; `/` and the path with a slash lead there.
+/// Nests the router below a path. It serves the path itself; `/` and the path with a trailing slash redirect there.
 fn below(path: &str, router: Router) -> Router {
     let root = get(async |origin: RequestOrigin| page::redirect(StatusCode::FOUND, &origin.root));
     let with_slash = get(async |origin: RequestOrigin| Redirect::to(&origin.root));
     Router::new().nest(path, router).route(&format!("{path}/"), with_slash).route("/", root)
 }
 
-/// Where the layers find a realm's security headers.
+/// The source of realms, and their security headers, for the HTTP layers.
 #[derive(Clone)]
 struct Realms(Core);
 
@@ -316,32 +319,32 @@ impl RealmSource for Realms {
     }
 
     fn is_informed(&self) -> bool {
-        self.0.cluster.is_informed()
+        self.0.cluster.has_recent_leader_contact()
     }
 
     async fn informed(&self) -> bool {
-        self.0.cluster.informed().await
+        self.0.cluster.wait_until_current().await
     }
 }
 
 impl House {
-    /// Everything that is served to users, `config.http.relative_path` and the layers of `web` included.
+    /// Returns the router for all user-facing routes, including `config.http.relative_path` and the layers of `web`.
     pub(crate) fn router(&self) -> Router {
         self.router.clone()
     }
 
-    /// What the rooms say about themselves.
+    /// Returns the source of the health checks.
     pub(crate) fn probe(&self) -> Box<dyn Probe> {
         Box::new(Rooms { core: self.core.clone(), loops: self.loops.clone() })
     }
 
-    /// Hands the leadership of the sessions on, if this node has it: others serve on while this one stops.
+    /// Transfers Raft leadership if this node is the leader, so that the others keep serving while it stops.
     pub(crate) fn step_down(&self) -> impl Future<Output = ()> + Send + use<> {
         let cluster = self.core.cluster.clone();
         async move { cluster.step_down().await }
     }
 
-    /// Whether this start made the first administrator.
+    /// Whether this start created the initial admin.
     pub(crate) fn made_administrator(&self) -> bool {
         self.made_administrator
     }
@@ -349,11 +352,11 @@ impl House {
     /// Closes the cluster, then the store, after the last request was answered.
     ///
     /// # Errors
-    /// What could not be written.
+    /// Fails if pending state cannot be written.
     pub(crate) async fn close(self) -> anyhow::Result<()> {
-        keyraft_core::jobs::give_back(&self.core).await;
+        keyraft_core::jobs::release_lease(&self.core).await;
         self.core.events_written().await;
-        self.core.cluster.shutdown().await.context("the session log was not closed")?;
+        self.core.cluster.shutdown().await.context("failed to close the session log")?;
         self.core.store.close().await;
         Ok(())
     }

@@ -1,7 +1,7 @@
-//! The command line: Keycloak's commands and option names where there are such.
+//! Defines the command line, with Keycloak's command and option names where they exist.
 //!
-//! Every setting of the table is a flag of every command that reads the configuration, so a flag can neither
-//! be forgotten nor differ from its setting.
+//! Every setting in the settings table is a flag of every command that reads the configuration, so that a flag can
+//! neither be missing nor differ from its setting.
 
 mod keycloak;
 
@@ -11,7 +11,7 @@ use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand, builder::V
 
 use crate::config::{Sources, section::Field, sources::fields};
 
-/// A single sign-on identity server: OpenID Connect and OAuth 2 on Keycloak's wire.
+/// A Keycloak-compatible single sign-on server for OpenID Connect and OAuth 2.
 #[derive(Debug, Parser)]
 #[command(
     name = "keyraft",
@@ -21,19 +21,19 @@ use crate::config::{Sources, section::Field, sources::fields};
     args_override_self = true
 )]
 pub(crate) struct Cli {
-    /// What to do.
+    /// The command to run.
     #[command(subcommand)]
     pub command: Command,
 }
 
-/// What to do.
+/// The commands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Start for development: no settings needed, plain http, an embedded database.
+    /// Start in development mode, with plain HTTP, an embedded database and no required settings.
     StartDev(Start),
-    /// Start for production: refuses settings that are unsafe.
+    /// Start in production mode, which rejects unsafe settings.
     Start(Start),
-    /// Check that the server on this data folder is ready, for container health checks.
+    /// Check that the server using this data directory is ready, for container health checks.
     Health {
         /// The settings.
         #[command(flatten)]
@@ -54,37 +54,37 @@ pub(crate) enum Command {
         #[command(flatten)]
         look: Look,
     },
-    /// Look at the configuration without starting.
+    /// Inspect the configuration without starting the server.
     Config {
-        /// What to look at.
+        /// The subcommand.
         #[command(subcommand)]
         verb: ConfigVerb,
     },
-    /// Make an administrator of the realm master, for who has lost every one.
+    /// Create an admin user or service account in the master realm, for example to recover access.
     BootstrapAdmin {
-        /// What kind.
+        /// The subcommand.
         #[command(subcommand)]
         verb: BootstrapVerb,
     },
-    /// Look at the database's schema or bring it up to date. `start` does so by itself.
+    /// Inspect or migrate the database schema, which `start` migrates automatically.
     Db {
-        /// What to do.
+        /// The subcommand.
         #[command(subcommand)]
         verb: DbVerb,
     },
-    /// Look at everything that a node depends on, and say what is wrong and what to do about it.
+    /// Check everything that a node depends on, and report problems with their fixes.
     Doctor(Look),
-    /// Look at the cluster and govern it, from the machine of one of its nodes.
+    /// Inspect and manage the cluster, from the machine of one of its nodes.
     Cluster {
-        /// What to do.
+        /// The subcommand.
         #[command(subcommand)]
         verb: ClusterVerb,
     },
-    /// Import realms from files that Keycloak or this server exported. Stop the server first.
+    /// Import realms exported by Keycloak or Keyraft, while the server is stopped.
     Import(Import),
-    /// Bring a realm of a running server to what a file says, over its admin API.
+    /// Update a realm on a running server to match a file, through the admin API.
     Apply(Apply),
-    /// Export realms to files, secrets in clear: a backup, or a way to Keycloak.
+    /// Export realms to files with secrets in clear text, for backup or for migration to Keycloak.
     Export(Export),
     /// Run Keycloak's migrations on realms that were imported without them. The server may keep running.
     Repair(RepairRealms),
@@ -93,7 +93,7 @@ pub(crate) enum Command {
 /// Options of `start` and `start-dev`.
 #[derive(Debug, Args)]
 pub(crate) struct Start {
-    /// Import the realms in the import folder (--import-dir); those that exist already are left alone.
+    /// Import the realms in the import directory (--import-dir), skipping those that already exist.
     #[arg(long)]
     pub import_realm: bool,
     /// Check the settings and exit, like `config check`.
@@ -104,16 +104,16 @@ pub(crate) struct Start {
     pub settings: Settings,
 }
 
-/// What to look at.
+/// The subcommands of `config`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigVerb {
-    /// Say whether `start` would take these settings, and what is wrong with them.
+    /// Check whether `start` would accept these settings, and report any problems.
     Check(Look),
-    /// Print every setting, its value and where the value comes from; secrets are hidden.
+    /// Print every setting with its value and source, hiding secrets.
     Show(Look),
-    /// Print what every setting means.
+    /// Print the description of every setting.
     Reference {
-        /// As a table in Markdown.
+        /// Print a Markdown table.
         #[arg(long)]
         markdown: bool,
     },
@@ -122,7 +122,7 @@ pub(crate) enum ConfigVerb {
 /// Options of `config check`, `config show` and `doctor`.
 #[derive(Debug, Args)]
 pub(crate) struct Look {
-    /// Judge by the rules of `start-dev`.
+    /// Validate with the rules of `start-dev`.
     #[arg(long)]
     pub dev: bool,
     /// The settings.
@@ -130,28 +130,28 @@ pub(crate) struct Look {
     pub settings: Settings,
 }
 
-/// What kind of administrator.
+/// The subcommands of `bootstrap-admin`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum BootstrapVerb {
-    /// Somebody with a password.
+    /// Create an admin user with a password.
     User(NewUser),
-    /// A client with a secret, for automation.
+    /// Create an admin service account with a client secret, for automation.
     Service(NewService),
 }
 
 /// Options of `bootstrap-admin user`.
 #[derive(Debug, Args)]
 pub(crate) struct NewUser {
-    /// User name; temp-admin when it is left away.
+    /// Username (default: temp-admin).
     #[arg(long)]
     pub(crate) username: Option<String>,
-    /// Variable that holds the user name.
+    /// Environment variable that holds the username.
     #[arg(long = "username:env", value_name = "VARIABLE")]
     pub(crate) username_env: Option<String>,
-    /// Variable that holds the password; without it the terminal is asked.
+    /// Environment variable that holds the password (default: prompt for it).
     #[arg(long = "password:env", value_name = "VARIABLE")]
     pub(crate) password_env: Option<String>,
-    /// Fail instead of asking the terminal.
+    /// Fail instead of prompting.
     #[arg(long)]
     pub(crate) no_prompt: bool,
     /// The settings.
@@ -162,16 +162,16 @@ pub(crate) struct NewUser {
 /// Options of `bootstrap-admin service`.
 #[derive(Debug, Args)]
 pub(crate) struct NewService {
-    /// Client id; temp-admin when it is left away.
+    /// Client ID (default: temp-admin).
     #[arg(long)]
     pub(crate) client_id: Option<String>,
-    /// Variable that holds the client id.
+    /// Environment variable that holds the client ID.
     #[arg(long = "client-id:env", value_name = "VARIABLE")]
     pub(crate) client_id_env: Option<String>,
-    /// Variable that holds the secret; without it the terminal is asked.
+    /// Environment variable that holds the client secret (default: prompt for it).
     #[arg(long = "client-secret:env", value_name = "VARIABLE")]
     pub(crate) secret_env: Option<String>,
-    /// Fail instead of asking the terminal.
+    /// Fail instead of prompting.
     #[arg(long)]
     pub(crate) no_prompt: bool,
     /// The settings.
@@ -179,16 +179,16 @@ pub(crate) struct NewService {
     pub(crate) settings: Settings,
 }
 
-/// What to do with the schema.
+/// The subcommands of `db`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DbVerb {
-    /// Print the steps that are missing; changes nothing.
+    /// Print the pending migration steps without running them.
     Plan {
         /// The settings.
         #[command(flatten)]
         settings: Settings,
     },
-    /// Run the steps that are missing.
+    /// Run the pending migration steps.
     Migrate {
         /// The settings.
         #[command(flatten)]
@@ -196,20 +196,20 @@ pub(crate) enum DbVerb {
     },
 }
 
-/// What to do with the cluster.
+/// The subcommands of `cluster`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterVerb {
-    /// Say how many nodes are healthy, how many may be lost, and how each one is.
+    /// Show the state of each node, how many are healthy and how many may fail.
     Status {
-        /// As JSON.
+        /// Print JSON.
         #[arg(long)]
         json: bool,
         /// The settings.
         #[command(flatten)]
         settings: Settings,
     },
-    /// Have a node that waits look for others at ADDRESS as well; or, without one and with the node stopped, set the data
-    /// of an earlier membership aside, so that its next start joins as a new member.
+    /// Add ADDRESS to the seeds of a waiting node, or, without ADDRESS, move a stopped node's old cluster data aside so
+    /// that it joins as a new member.
     Join {
         /// `host:port` of a member.
         address: Option<String>,
@@ -217,53 +217,53 @@ pub(crate) enum ClusterVerb {
         #[command(flatten)]
         settings: Settings,
     },
-    /// Take this node out of the cluster for good. Stopping it needs no such thing.
+    /// Remove this node from the cluster permanently (not needed to stop it).
     Leave {
         /// The settings.
         #[command(flatten)]
         settings: Settings,
     },
-    /// Take a member out that does not answer and will not come back.
+    /// Remove an unreachable member that will not return.
     Remove {
-        /// Its name.
+        /// Name of the member.
         name: String,
         /// The settings.
         #[command(flatten)]
         settings: Settings,
     },
-    /// Hand the leadership over.
+    /// Transfer leadership to another member.
     Transfer {
-        /// Name of the member that should lead; the best when it is left away.
+        /// Name of the new leader (default: the best candidate).
         #[arg(long)]
         to: Option<String>,
         /// The settings.
         #[command(flatten)]
         settings: Settings,
     },
-    /// Form the cluster anew with the nodes that wait without data: the disks of all members are lost.
+    /// Form a new cluster from the waiting nodes without data, after the disks of all members were lost.
     Reform {
         /// The settings.
         #[command(flatten)]
         settings: Settings,
     },
-    /// Begin a new epoch with what one survivor holds: a majority is lost for good. Run on its machine, stopped.
+    /// Start a new epoch from one stopped survivor's data after a permanent loss of quorum; run on its machine.
     Recover {
-        /// Name of the survivor.
+        /// Name of the surviving node.
         #[arg(long)]
         from: String,
         /// The settings.
         #[command(flatten)]
         settings: Settings,
     },
-    /// Pass over an entry of the log that no node can apply. Run on every node, stopped.
+    /// Skip a log entry that no node can apply; run on every node while it is stopped.
     Skip {
-        /// The entry's name, `INDEX-HASH`, as the node said it when it stopped.
+        /// The entry as `INDEX-HASH`, as the node reported it when it stopped.
         entry: String,
         /// The settings.
         #[command(flatten)]
         settings: Settings,
     },
-    /// Write the sessions down now, so that the next start has less to replay.
+    /// Write a snapshot of the sessions now, so that the next start replays less of the log.
     Snapshot {
         /// The settings.
         #[command(flatten)]
@@ -277,7 +277,7 @@ pub(crate) struct RepairRealms {
     /// The realm to repair (default: all realms).
     #[arg(long)]
     pub(crate) realm: Option<String>,
-    /// The Keycloak version that wrote the imported file (default: judge by the realm's contents).
+    /// The Keycloak version that wrote the imported file (default: detected from the realm's contents).
     #[arg(long, value_name = "VERSION", requires = "realm")]
     pub(crate) from: Option<keyraft_core::import::complete::Version>,
     /// Print the changes without making them.
@@ -292,13 +292,13 @@ pub(crate) struct RepairRealms {
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("from").required(true).args(["file", "dir"]))]
 pub(crate) struct Import {
-    /// File with a realm, or with an array of them.
+    /// File with one realm or an array of realms.
     #[arg(long)]
     pub(crate) file: Option<PathBuf>,
-    /// Folder with `<realm>-realm.json` and `<realm>-users-N.json`.
+    /// Directory with `<realm>-realm.json` and `<realm>-users-N.json`.
     #[arg(long)]
     pub(crate) dir: Option<PathBuf>,
-    /// Whether a realm that is there is replaced, users and all, or left as it is.
+    /// Whether to replace an existing realm, including its users, instead of skipping it.
     #[arg(long = "override", value_name = "BOOLEAN", default_value_t = true, action = clap::ArgAction::Set)]
     pub(crate) overwrite: bool,
     /// The settings.
@@ -309,35 +309,35 @@ pub(crate) struct Import {
 /// Options of `apply`.
 #[derive(Debug, Args)]
 pub(crate) struct Apply {
-    /// Realm file or export folder. Anything that it does not mention is left unchanged.
+    /// Realm file or export directory; anything that it does not mention is left unchanged.
     #[arg(long, short)]
     pub(crate) file: PathBuf,
     /// Do not substitute `${NAME}` placeholders.
     #[arg(long, env = "KEYRAFT_IMPORT_LITERALLY", value_name = "BOOL", default_value_t = false)]
     #[arg(action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub(crate) import_literally: bool,
-    /// Say what would change, and change nothing.
+    /// Print the changes without making them.
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Delete what the realm has and the file has not, in the parts that the file has.
+    /// Delete objects that are missing from the file, in the sections that the file contains.
     #[arg(long)]
     pub(crate) prune: bool,
-    /// Where the server is.
+    /// Base URL of the server.
     #[arg(long, value_name = "URL", default_value = "http://localhost:8080")]
     pub(crate) server: String,
-    /// Realm to sign in at.
+    /// Realm to sign in to.
     #[arg(long, default_value = "master")]
     pub(crate) login_realm: String,
-    /// Administrator to sign in as.
+    /// Admin user to sign in as.
     #[arg(long, default_value = "admin", conflicts_with = "client_id")]
     pub(crate) username: String,
-    /// Variable that holds the administrator's password; without it the terminal is asked.
+    /// Environment variable that holds the admin's password (default: prompt for it).
     #[arg(long = "password:env", value_name = "VARIABLE")]
     pub(crate) password_env: Option<String>,
-    /// Client to sign in as, by its service account, instead of an administrator.
+    /// Client whose service account to sign in as, instead of an admin user.
     #[arg(long, requires = "secret_env")]
     pub(crate) client_id: Option<String>,
-    /// Variable that holds the client's secret.
+    /// Environment variable that holds the client secret.
     #[arg(long = "client-secret:env", value_name = "VARIABLE")]
     pub(crate) secret_env: Option<String>,
 }
@@ -346,19 +346,19 @@ pub(crate) struct Apply {
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("to").required(true).args(["file", "dir"]))]
 pub(crate) struct Export {
-    /// Name of the realm; every one when it is left away.
+    /// Realm to export (default: all realms).
     #[arg(long)]
     pub(crate) realm: Option<String>,
-    /// File to write: one realm, or an array of all.
+    /// File to write, with one realm or an array of all realms.
     #[arg(long)]
     pub(crate) file: Option<PathBuf>,
-    /// Folder to write into: `<realm>-realm.json` and `<realm>-users-N.json`.
+    /// Directory to write `<realm>-realm.json` and `<realm>-users-N.json` to.
     #[arg(long)]
     pub(crate) dir: Option<PathBuf>,
-    /// Where users go; `different_files` with --dir, `realm_file` with --file.
+    /// Destination of users (default: `different_files` with --dir, `realm_file` with --file).
     #[arg(long)]
     pub(crate) users: Option<Users>,
-    /// Users in each of the different files.
+    /// Number of users per file with `different_files`.
     #[arg(long, default_value_t = 50)]
     pub(crate) users_per_file: usize,
     /// The settings.
@@ -366,17 +366,17 @@ pub(crate) struct Export {
     pub(crate) settings: Settings,
 }
 
-/// Where an export puts users; the names are Keycloak's.
+/// The destination of users in an export, with Keycloak's names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 #[value(rename_all = "snake_case")]
 pub(crate) enum Users {
-    /// Nowhere.
+    /// Do not export users.
     Skip,
-    /// Into the realm's own file.
+    /// Write users to the realm file.
     RealmFile,
-    /// Into one file beside it.
+    /// Write users to one separate file.
     SameFile,
-    /// Into several files beside it.
+    /// Write users to several separate files.
     DifferentFiles,
 }
 
@@ -389,7 +389,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// All sources: these flags, the process's environment, the file.
+    /// Returns all configuration sources: these flags, the process's environment and the file.
     ///
     /// A variable whose name or value is not Unicode counts as absent.
     pub(crate) fn sources(self) -> Sources {
@@ -463,22 +463,22 @@ impl FromArgMatches for Settings {
     }
 }
 
-/// Reads the command line; help, version and mistakes end the process here.
+/// Parses the command line. Exits the process for help, version and usage errors.
 pub(crate) fn parse() -> Command {
     Cli::parse_from(keycloak::rewrite(std::env::args_os().collect())).command
 }
 
-/// Writes to standard output. A reader that has gone away is no failure.
+/// Writes a line to standard output. A closed pipe is not an error.
 pub(crate) fn say(text: &str) {
     let _ = writeln!(std::io::stdout().lock(), "{}", text.trim_end_matches('\n'));
 }
 
-/// Writes to standard error.
+/// Writes a line to standard error.
 pub(crate) fn complain(text: &str) {
     let _ = writeln!(std::io::stderr().lock(), "{}", text.trim_end_matches('\n'));
 }
 
-/// The sources that a command line of `start` names, without the environment.
+/// Returns the sources of a `start` command line, without the environment.
 #[cfg(test)]
 pub(crate) fn sources_of(line: &[&str]) -> Result<Sources, clap::Error> {
     let cli = Cli::try_parse_from(keycloak::rewrite(line.iter().map(Into::into).collect()))?;

@@ -1,8 +1,8 @@
-//! The socket in the data folder through which whoever governs this machine speaks to the running node.
+//! The Unix socket in the data folder through which a local operator controls the running node.
 //!
-//! `keyraft cluster …` connects to it, writes one line of JSON and reads one. The folder around it is its
-//! owner's alone, and the kernel tells who connects: the owner of the folder, or root. So there is no port, no
-//! password and nothing to configure (see `docs/decisions/0014-control-socket.md`).
+//! `keyraft cluster …` connects to it, writes one line of JSON and reads one. Only the owner can access its folder, and
+//! the peer credentials must be those of the owner or root. It therefore needs no port, password or configuration (see
+//! `docs/decisions/0014-control-socket.md`).
 
 use std::{
     fs::{self, DirBuilder, Permissions},
@@ -20,49 +20,49 @@ use tokio::{
     net::{UnixListener, UnixStream},
 };
 
-/// Longest question, in bytes.
+/// The maximum size of a request, in bytes.
 const QUESTION_MAX: u64 = 4_096;
-/// How long whoever connects may take to ask.
+/// The time allowed for a client to send its request.
 const ASKING: Duration = Duration::from_secs(5);
 
-/// What is asked.
+/// A request on the control socket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Question {
-    /// How is the cluster?
+    /// Report the cluster's status.
     Status,
-    /// Look for nodes at this address as well.
+    /// Add this address to the discovery seeds.
     Join(String),
     /// Leave the cluster.
     Leave,
-    /// Remove a member that does not answer.
+    /// Remove an unreachable member.
     Remove(String),
-    /// Have that member lead, or whoever is best.
+    /// Transfer leadership to the named member, or to the best candidate.
     Transfer(Option<String>),
-    /// Form the cluster anew with the fresh nodes that are here.
+    /// Form a new cluster from the waiting nodes that have no data.
     Reform,
     /// Write a snapshot.
     Snapshot,
 }
 
-/// What is answered.
+/// A response on the control socket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Answer {
-    /// It is done.
+    /// The request succeeded.
     Done,
-    /// To `status`, and why this node is not ready, if it is not.
+    /// The response to `status`.
     Status {
-        /// The cluster.
+        /// The cluster's status.
         status: Status,
-        /// This node.
+        /// The reason why this node is not ready, if any.
         unready: Option<String>,
     },
-    /// Not done, and why.
+    /// The request failed, with the reason.
     Failed(String),
 }
 
-/// Where the socket is.
+/// Returns the socket's path.
 fn place(data_dir: &Path) -> PathBuf {
     data_dir.join("control").join("socket")
 }
@@ -70,18 +70,18 @@ fn place(data_dir: &Path) -> PathBuf {
 /// Listens until the process ends.
 ///
 /// # Errors
-/// What the file system refuses; another process that listens there.
+/// Fails on a file system error, or if another process is listening there.
 pub(crate) async fn listen(data_dir: &Path, operators: Operators) -> anyhow::Result<()> {
     let (folder, socket) = (data_dir.join("control"), place(data_dir));
     let made = DirBuilder::new().recursive(true).mode(0o700).create(&folder);
-    made.with_context(|| format!("cannot make {}", folder.display()))?;
+    made.with_context(|| format!("cannot create {}", folder.display()))?;
     let metadata = fs::metadata(&folder).with_context(|| format!("cannot read {}", folder.display()))?;
     if metadata.mode() & 0o077 != 0 {
-        // Kubernetes gives the group of a pod whatever it finds on a volume, at each start. What others may have put
-        // there meanwhile is replaced below.
+        // Kubernetes grants the pod's group access to everything on a volume at each start. Anything that others may
+        // have put there in the meantime is replaced below.
         fs::set_permissions(&folder, Permissions::from_mode(0o700)).with_context(|| {
             format!(
-                "{} must be its owner's alone (chmod 700): who may write there governs the cluster",
+                "{} must be accessible only to its owner (chmod 700): write access grants control of the cluster",
                 folder.display()
             )
         })?;
@@ -107,16 +107,17 @@ async fn serve(listener: UnixListener, operators: Operators, owner: u32) {
             Ok((stream, _)) if may_govern(&stream, owner) => {
                 tokio::spawn(answer(stream, operators.clone()));
             }
-            Ok(_) => tracing::warn!("somebody else's process was turned away from the control socket"),
+            Ok(_) => tracing::warn!("rejected a control socket connection from another user"),
             Err(error) => {
-                tracing::warn!(%error, "the control socket took no connection");
+                tracing::warn!(%error, "failed to accept a control socket connection");
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
         }
     }
 }
 
-/// The folder's mode says the same; the kernel's word holds even where somebody has loosened it.
+/// Whether the peer is the folder's owner or root. The folder's mode enforces the same, but this check still holds if
+/// the mode was loosened.
 fn may_govern(stream: &UnixStream, owner: u32) -> bool {
     stream.peer_cred().is_ok_and(|peer| peer.uid() == owner || peer.uid() == 0)
 }
@@ -133,7 +134,7 @@ async fn answer(stream: UnixStream, operators: Operators) {
     };
     let Ok(mut text) = serde_json::to_vec(&answer) else { return };
     text.push(b'\n');
-    // Whoever has gone away needs no answer.
+    // The write fails only if the client has disconnected.
     let _ = to.write_all(&text).await;
 }
 
@@ -152,29 +153,29 @@ async fn carry_out(question: Question, operators: &Operators) -> Answer {
         Question::Reform => Operation::Reform,
         Question::Snapshot => Operation::Snapshot,
     };
-    tracing::info!(?operation, "an operator asks");
+    tracing::info!(?operation, "received an operator request");
     match operators.operate(operation).await {
         Ok(()) => Answer::Done,
         Err(error) => Answer::Failed(error.to_string()),
     }
 }
 
-/// Asks the node that runs in a data folder.
+/// Sends a request to the node that is running in a data folder.
 ///
 /// # Errors
-/// No node runs there, or it went away.
+/// Fails if no node is running there, or if it disconnects.
 pub(crate) async fn ask(data_dir: &Path, question: &Question) -> anyhow::Result<Answer> {
     let socket = place(data_dir);
     let stream = UnixStream::connect(&socket).await;
     let mut stream = stream.with_context(|| {
-        format!("no node of a cluster runs in {}: {} does not answer", data_dir.display(), socket.display())
+        format!("no cluster node is running in {}: {} does not respond", data_dir.display(), socket.display())
     })?;
     let mut line = serde_json::to_vec(question)?;
     line.push(b'\n');
     stream.write_all(&line).await?;
     let mut answer = String::new();
     BufReader::new(stream).read_line(&mut answer).await?;
-    serde_json::from_str(&answer).context("the node gave no answer")
+    serde_json::from_str(&answer).context("the node sent no valid response")
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What `start-dev` makes by itself: a data folder, a master key, an administrator.
+//! Creates the data folder, master key and admin password for `start-dev`.
 
 #![expect(clippy::disallowed_methods, reason = "runs before anything is served")]
 
@@ -21,19 +21,19 @@ const MASTER_KEY: &str = "master.key";
 /// Length of the administrator's password: 20 letters and digits are 119 bits.
 const PASSWORD_CHARS: usize = 20;
 
-/// Where the first administrator's password comes from.
+/// The source of the initial admin's password.
 #[derive(Debug)]
 pub(crate) enum FirstAdministrator {
     /// From the settings, if at all.
     AsConfigured,
-    /// Made up just now; printed once.
+    /// Generated at this start, and printed once.
     MadeUp(Secret),
 }
 
-/// Makes the data folder and the keys, unless they are there, and makes up a password, unless one is given.
+/// Creates the data folder and the keys if they are missing, and generates a password unless one is configured.
 ///
 /// # Errors
-/// What the file system refuses.
+/// Fails on a file system error.
 pub(crate) fn prepare(config: &mut Config) -> anyhow::Result<FirstAdministrator> {
     // A name without a dot is a service in the same Compose file or namespace, which rarely has a certificate.
     if let Some(host) = config.database_verified_by_default().filter(|host| !host.contains(['.', ':'])) {
@@ -77,7 +77,7 @@ impl Drop for TemporaryFolder {
 /// For Keycloak's `dev-mem`, replaces the data folder with a new temporary one. Input folders stay where they are.
 ///
 /// # Errors
-/// The folder cannot be created.
+/// Fails if the folder cannot be created.
 pub(crate) fn use_temporary_folder(config: &mut Config) -> anyhow::Result<()> {
     if config.database.kind != Some(DatabaseKind::Temporary) {
         return Ok(());
@@ -93,10 +93,10 @@ pub(crate) fn use_temporary_folder(config: &mut Config) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The master key that `start-dev` has left in a data folder, for the commands that work on that folder.
+/// Returns the master key that `start-dev` left in a data folder, for the commands that work on that folder.
 ///
 /// # Errors
-/// The file is there and cannot be read.
+/// Fails if the file exists but cannot be read.
 pub(crate) fn existing_master_key(folder: &Path) -> anyhow::Result<Option<Secret>> {
     let path = folder.join(MASTER_KEY);
     match fs::read_to_string(&path) {
@@ -106,22 +106,22 @@ pub(crate) fn existing_master_key(folder: &Path) -> anyhow::Result<Option<Secret
     }
 }
 
-/// Makes a folder that only its owner can read.
+/// Creates a folder that only its owner can read.
 ///
 /// # Errors
-/// What the file system refuses.
+/// Fails on a file system error.
 pub(crate) fn make_folder(folder: &Path) -> anyhow::Result<()> {
     let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
-    made.with_context(|| format!("cannot make the data folder {}", folder.display()))
+    made.with_context(|| format!("cannot create the data folder {}", folder.display()))
 }
 
 fn master_key(folder: &Path) -> anyhow::Result<Secret> {
     let path = folder.join(MASTER_KEY);
     seal::master_keys_in(&path).with_context(|| format!("cannot use {}", path.display()))?;
-    existing_master_key(folder)?.context("the master key's file came and went")
+    existing_master_key(folder)?.context("the master key file disappeared after it was created")
 }
 
-/// What a person at the terminal wants to know.
+/// Returns the startup message for the terminal: URL, credentials and data folder.
 pub(crate) fn greeting(place: &str, made: Option<&FirstAdministrator>, config: &Config) -> String {
     let name = &config.bootstrap_admin.username;
     let who = match made {
@@ -129,10 +129,11 @@ pub(crate) fn greeting(place: &str, made: Option<&FirstAdministrator>, config: &
             format!("Sign in as {name} with the password {}   (printed this once)", password.expose())
         }
         Some(FirstAdministrator::AsConfigured) => {
-            format!("Sign in as {name} with the password that you gave.")
+            format!("Sign in as {name} with the configured password.")
         }
-        None => "Sign in with the administrator you have; a lost password: keyraft bootstrap-admin user"
-            .to_owned(),
+        None => {
+            "Sign in as an existing admin; to recover access, run keyraft bootstrap-admin user".to_owned()
+        }
     };
     format!(
         "\n  Keyraft {} for development: {place}/\n  {who}\n  Data: {}\n",

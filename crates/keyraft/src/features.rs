@@ -30,7 +30,7 @@ impl Feature {
     pub(crate) const ALL: [Self; 5] =
         [Self::Account, Self::AccountApi, Self::AdminApi, Self::DeviceFlow, Self::Impersonation];
 
-    /// The name in Keycloak's options.
+    /// Returns the name in Keycloak's options.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Account => "account",
@@ -56,7 +56,7 @@ impl Feature {
     }
 }
 
-/// Answers 404 on the routes of the disabled features.
+/// Returns 404 on the routes of the disabled features.
 pub(crate) fn hide(router: Router, disabled: &[Feature]) -> Router {
     if disabled.is_empty() {
         return router;

@@ -38,15 +38,15 @@ impl Published {
 
 impl Drop for Published {
     fn drop(&mut self) {
-        // A file that stays, as after a crash, names a closed port.
+        // A leftover file, as after a crash, is harmless: it names a closed port.
         let _ = std::fs::remove_file(&self.0);
     }
 }
 
-/// Asks the server on a data folder for `/health/ready`.
+/// Requests `/health/ready` from the server that uses a data folder.
 ///
 /// # Errors
-/// The server is not running, does not answer within 3 s, or is not ready.
+/// Fails if the server is not running, does not respond within 3 s, or is not ready.
 pub(crate) async fn check(data_dir: &Path) -> anyhow::Result<()> {
     let text = tokio::fs::read_to_string(data_dir.join(FILE)).await;
     let text = text.with_context(|| format!("no server has finished starting in {}", data_dir.display()))?;
@@ -54,7 +54,7 @@ pub(crate) async fn check(data_dir: &Path) -> anyhow::Result<()> {
     #[expect(clippy::disallowed_methods, reason = "the destination is this server")]
     let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(TIMEOUT).build()?;
     let response = client.get(format!("http://{address}/health/ready")).send().await;
-    let response = response.context("the server does not answer")?;
+    let response = response.context("the server does not respond")?;
     ensure!(response.status().is_success(), "the server is not ready: {}", response.text().await?);
     Ok(())
 }

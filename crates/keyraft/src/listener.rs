@@ -1,10 +1,10 @@
-//! A listening socket and the connections it takes.
+//! Accepts and serves the connections of a listening socket.
 //!
-//! Strangers reach this before anything else, so everything is bounded: connections (further ones wait in the
-//! kernel's queue), the time without a request ([`Timeouts`]), a request head's size, how slowly a body may
-//! come, streams per HTTP/2 connection. A connection that fails or panics ends alone, and one that ends before
-//! its request was read to the end lingers, so that the refusal arrives. On stop, idle connections close at
-//! once and busy ones finish.
+//! Unauthenticated callers reach this first, so everything is bounded: connections (further ones wait in the kernel's
+//! queue), the time without a request ([`Timeouts`]), a request head's size, a body's minimum rate, and streams per
+//! HTTP/2 connection. A connection that fails or panics affects no others. One that ends before its request was fully
+//! read lingers, so that the error response arrives. On shutdown, idle connections close immediately and busy ones
+//! finish.
 
 mod activity;
 mod drain;
@@ -52,11 +52,11 @@ use crate::shutdown::Stop;
 
 /// The time that an HTTP/2 client has to acknowledge GOAWAY before its idle connection is dropped.
 const GOAWAY_GRACE: Duration = Duration::from_secs(1);
-/// A request's head of more bytes is refused.
+/// The maximum size of a request head, in bytes.
 const MAX_HEAD: usize = 64 * 1_024;
-/// Requests at once in one HTTP/2 connection.
+/// The maximum number of concurrent requests on one HTTP/2 connection.
 const MAX_STREAMS: u32 = 128;
-/// Pause after the kernel refused a connection for want of files: trying at once would only burn time.
+/// The pause after `accept` fails for lack of file descriptors. Retrying immediately would only waste CPU time.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The timeouts of connections that a client does not use.
@@ -102,7 +102,7 @@ impl Listener {
     /// Binds the socket.
     ///
     /// # Errors
-    /// The address is taken, or not of this machine.
+    /// Fails if the address is in use or does not belong to this machine.
     pub(crate) async fn bind(
         host: IpAddr,
         port: u16,
@@ -115,21 +115,21 @@ impl Listener {
         Ok(Self { socket, protocols: Arc::new(protocols), timeouts })
     }
 
-    /// Where it listens; tells the port when any free one was asked for.
+    /// Returns the bound address, including the port that the kernel chose for port 0.
     ///
     /// # Errors
-    /// The kernel's refusal.
+    /// Fails if the system call fails.
     pub(crate) fn address(&self) -> std::io::Result<SocketAddr> {
         self.socket.local_addr()
     }
 
-    /// Takes connections until `stop`, then lets those that are busy finish within `patience`.
+    /// Accepts connections until `stop`, then gives busy ones `timeout` to finish.
     pub(crate) async fn serve(self, router: Router, max_connections: u32, stop: Stop, patience: Duration) {
         let slots = Arc::new(Semaphore::new(max_connections as usize));
         loop {
             let slot = tokio::select! {
                 () = stop.wanted() => break,
-                slot = Arc::clone(&slots).acquire_owned() => slot.expect("nobody closes it"),
+                slot = Arc::clone(&slots).acquire_owned() => slot.expect("the semaphore is never closed"),
             };
             let (stream, peer) = tokio::select! {
                 () = stop.wanted() => break,
@@ -157,12 +157,12 @@ impl Listener {
         }
         drop(self.socket);
         if tokio::time::timeout(patience, slots.acquire_many(max_connections)).await.is_err() {
-            tracing::warn!("requests that took longer than {patience:?} were cut off");
+            tracing::warn!("aborted requests that took longer than {patience:?}");
         }
     }
 }
 
-/// One connection on its way.
+/// An accepted connection.
 struct Connection {
     peer: SocketAddr,
     router: Router,
@@ -174,7 +174,7 @@ struct Connection {
 
 impl Connection {
     async fn take(mut self, mut stream: TcpStream) {
-        // Answers are small and written whole: waiting to fill a packet would only delay them.
+        // Responses are small and written whole, so Nagle's algorithm would only delay them.
         let _ = stream.set_nodelay(true);
         let deadline = tokio::time::Instant::now() + self.timeouts.first_request;
         let stop = self.stop.clone();
@@ -193,7 +193,7 @@ impl Connection {
         match tokio::time::timeout_at(deadline, tls.accept(stream)).await {
             Ok(Ok(stream)) => self.speak(stream, exchange, true).await,
             Ok(Err(error)) => tracing::debug!(peer = %self.peer, "no TLS handshake: {error}"),
-            Err(_) => tracing::debug!(peer = %self.peer, "the TLS handshake took too long"),
+            Err(_) => tracing::debug!(peer = %self.peer, "the TLS handshake timed out"),
         }
     }
 
@@ -241,8 +241,8 @@ impl Connection {
                     if is_too_large { Ok(head_too_large()) } else { router.oneshot(request).await };
                 drop(in_progress);
                 answered.map(|mut response| {
-                    // The connection is closed behind an answer that came before its request was read. Unless it is
-                    // told, a client may have put its next request on it by then.
+                    // The connection closes after a response that was sent before its request was read. Without this
+                    // header, a client might already have sent its next request on it.
                     if version <= Version::HTTP_11 && !exchange.is_settled() {
                         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
                     }
@@ -284,8 +284,8 @@ fn log_end(peer: SocketAddr, ended: Result<(), axum::BoxError>) {
     }
 }
 
-/// The bytes of a request's head as HTTP/1.1 writes it. The parser's own limit is one of memory: a connection
-/// that has a larger buffer from an earlier request lets larger heads pass.
+/// Returns the size of a request's head in HTTP/1.1 form. The parser only limits its buffer, so a connection with a
+/// larger buffer from an earlier request would accept larger heads.
 fn head_size<B>(request: &Request<B>) -> usize {
     let (method, uri) = (request.method().as_str(), request.uri());
     let host = uri.authority().map_or(0, |authority| authority.as_str().len());
@@ -297,7 +297,7 @@ fn head_size<B>(request: &Request<B>) -> usize {
     line + request.headers().iter().map(field).sum::<usize>() + "\r\n".len()
 }
 
-/// Word for word what the parser answers.
+/// Returns the same response as the parser's for an oversized head.
 fn head_too_large() -> Response {
     (StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, [(header::CONNECTION, "close")]).into_response()
 }

@@ -1,7 +1,7 @@
-//! Keyraft, the binary: command line, configuration, assembly, start and stop.
+//! The Keyraft binary: command line, configuration, assembly, startup and shutdown.
 //!
-//! Every command reads the same configuration (`config`); `start` and `start-dev` open the rooms (`assemble`)
-//! and put them behind listeners (`listener`, `management`). Only `assemble` knows every room.
+//! Every command reads the same configuration (`config`). `start` and `start-dev` assemble the server (`assemble`) and
+//! serve it on listeners (`listener`, `management`). Only `assemble` depends on every crate.
 
 mod assemble;
 mod cli;
@@ -21,7 +21,7 @@ mod tls;
 
 use std::process::ExitCode;
 
-// Its settings stand in `.cargo/config.toml`.
+// The allocator's settings are in `.cargo/config.toml`.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -29,7 +29,7 @@ fn main() -> ExitCode {
     match commands::run(cli::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Settings are wrong: 2, as for a wrong command line; everything else: 1.
+            // Exit with 2 for invalid settings, as for an invalid command line, and with 1 for everything else.
             let code = if error.is::<config::Problems>() { 2 } else { 1 };
             cli::complain(&format!("keyraft: {error:#}"));
             ExitCode::from(code)

@@ -1,8 +1,8 @@
 //! The management port: `/health`, `/health/live`, `/health/ready`, `/health/started` and `/metrics`.
 //!
-//! Paths, shapes and the names of the checks are Keycloak's, so that probes and monitors written for it work
-//! unchanged. One difference is meant: a database that is away shows as `DOWN` in its check and does not take
-//! the node out of rotation (see `readiness`).
+//! The paths, response formats and check names are Keycloak's, so that its probes and monitors work unchanged. One
+//! difference is deliberate: an unavailable database shows as `DOWN` in its check but does not take the node out of
+//! rotation (see `readiness`).
 
 use axum::{
     Json, Router,
@@ -19,7 +19,7 @@ use crate::{
     telemetry::Metrics,
 };
 
-/// The routes of the management port: below `relative_path`, and at the root as well.
+/// Returns the routes of the management port: below `relative_path`, and at the root as well.
 pub(crate) fn router(
     endpoints: Endpoints,
     relative_path: &str,
@@ -33,7 +33,7 @@ pub(crate) fn router(
     router.fallback(not_found)
 }
 
-/// The routes to merge into those of the main ports.
+/// Returns the routes to merge into those of the main ports.
 pub(crate) fn main_routes(
     endpoints: Endpoints,
     relative_path: &str,
@@ -61,7 +61,7 @@ fn routes(endpoints: Endpoints, readiness: Readiness, metrics: Metrics) -> Route
     router
 }
 
-/// The body of a health answer (`MicroProfile` Health).
+/// The body of a health response (`MicroProfile` Health).
 #[derive(Debug, Serialize, PartialEq, Eq)]
 struct Health {
     status: &'static str,
@@ -72,7 +72,7 @@ struct Health {
 struct Check {
     name: &'static str,
     status: &'static str,
-    /// What is wrong, where there is more to say than that it is.
+    /// Details of the failure, if there are any.
     #[serde(skip_serializing_if = "Option::is_none")]
     data: Option<Data>,
 }
@@ -130,7 +130,7 @@ async fn ready(State(readiness): State<Readiness>) -> Health {
 }
 
 async fn live(State(readiness): State<Readiness>) -> Health {
-    // Who stops ends his loops, and is not to be killed for it.
+    // A stopping node ends its background tasks, and must not be killed for that.
     let asked = readiness.probe().filter(|_| readiness.phase() != Phase::Stopping);
     match asked.and_then(Probe::stuck) {
         None => Health::new(true, Vec::new()),

@@ -1,8 +1,8 @@
-//! How this node is: starting, serving or stopping, and what its probes say.
+//! Tracks the node's phase (starting, serving or stopping) and the state that its probes report.
 //!
-//! The management port opens before anything else is ready, so that a slow migration looks like starting, not
-//! like a dead node. A database that is away leaves the node ready: people who are signed in stay so, and
-//! taking every node out of rotation would sign everybody out.
+//! The management port opens before anything else is ready, so that a slow migration looks like a starting node, not a
+//! dead one. An unavailable database leaves the node ready: existing sessions keep working, and taking every node out
+//! of rotation would lock all users out.
 
 use std::{
     sync::{Arc, OnceLock},
@@ -13,37 +13,37 @@ use keyraft_cluster::Operators;
 use keyraft_core::loops::Pulse;
 use tokio::sync::watch;
 
-/// What a node is doing.
+/// The lifecycle phase of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
-    /// Migrating, reading, joining.
+    /// Migrating, loading state or joining the cluster.
     Starting,
-    /// Answering requests.
+    /// Serving requests.
     Serving,
-    /// Told to stop: finishing what it has, wanting no more.
+    /// Shutting down: finishing current requests and reporting not ready.
     Stopping,
 }
 
-/// What the rooms below say about themselves. Asked at every probe, so answers come from memory.
+/// The health of the server's components. It is queried at every probe, so it must answer from memory.
 pub(crate) trait Probe: Send + Sync + 'static {
-    /// Whether the database answered lately.
+    /// Whether the database responded recently.
     fn database(&self) -> bool;
 
-    /// Why sessions cannot be read and written here: no leader is known, this node is behind, or its word does not
-    /// count. `None`: they can.
+    /// Returns the reason why this node cannot read and write sessions: no known leader, a lagging log, or no recent
+    /// leader contact. `None` if it can.
     fn unready(&self) -> Option<String>;
 
-    /// What has stopped in the background and would go on after a restart. Never asks for a quorum or the database: a
-    /// restart mends neither.
+    /// Returns a description of stalled background work that a restart would fix. It never depends on a quorum or the
+    /// database, because a restart fixes neither.
     fn stuck(&self) -> Option<String>;
 }
 
-/// How often it is looked whether this node is ready.
+/// The interval at which readiness is checked for logging.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The time for which a starting node may be unready without a warning: it migrates and waits for the other nodes.
 const START_GRACE: Duration = Duration::from_mins(2);
 
-/// What the log has not heard yet.
+/// A readiness change that has not been logged yet.
 #[derive(Debug, PartialEq, Eq)]
 enum News {
     Starting(String),
@@ -51,7 +51,7 @@ enum News {
     ReadyAgain,
 }
 
-/// What was logged last.
+/// The readiness state that was logged last.
 #[derive(Default)]
 struct Told {
     reason: Option<String>,
@@ -70,7 +70,7 @@ impl Told {
         }
     }
 
-    /// What is new about why this node is not ready: numbers in the reason are not, they move all the time.
+    /// Returns the change to log, if any. Numbers in the reason are ignored, because they change constantly.
     fn news(&mut self, unready: Option<String>) -> Option<News> {
         let kind = |why: &String| why.replace(|sign: char| sign.is_ascii_digit(), "");
         let is_new = self.reason.as_ref().map(kind) != unready.as_ref().map(kind);
@@ -91,31 +91,31 @@ pub(crate) struct Readiness {
 }
 
 impl Readiness {
-    /// A node that is starting; with the way to it when others share its sessions.
+    /// Creates the state of a starting node. `operators` is the handle to its cluster, if it is clustered.
     pub(crate) fn starting(operators: Option<Operators>) -> Self {
         Self { phase: watch::Sender::new(Phase::Starting), probe: Arc::default(), operators }
     }
 
-    /// The rooms are open: requests may come.
+    /// Marks the node as serving.
     pub(crate) fn serving(&self, probe: Box<dyn Probe>) {
-        // A second probe would come from a second assembly, which there is not: the first one stays.
+        // The server is assembled only once, so there is never a second probe.
         let _ = self.probe.set(probe);
         self.phase.send_replace(Phase::Serving);
     }
 
-    /// No more requests, please.
+    /// Marks the node as stopping.
     pub(crate) fn stopping(&self) {
         self.phase.send_replace(Phase::Stopping);
     }
 
-    /// Returns when this node is told to stop.
+    /// Waits until the node starts to shut down.
     pub(crate) async fn stopped(&self) {
-        // The sender lives in `self`, so waiting ends with the word alone.
+        // The sender lives in `self`, so the wait cannot fail.
         let _ = self.phase.subscribe().wait_for(|phase| *phase == Phase::Stopping).await;
     }
 
-    /// Logs each new reason for which this node is not ready, and when there is none any more, until it stops. Probes
-    /// show the moment alone, and nobody may have looked.
+    /// Logs each new reason why this node is not ready, and its recovery, until it stops. Probes show only the current
+    /// state and can miss a short outage.
     pub(crate) async fn tell(self, pulse: Pulse) {
         let (began, mut told) = (Instant::now(), Told::starting());
         while self.phase() != Phase::Stopping {
@@ -135,22 +135,22 @@ impl Readiness {
         }
     }
 
-    /// What this node is doing.
+    /// Returns the current phase.
     pub(crate) fn phase(&self) -> Phase {
         *self.phase.borrow()
     }
 
-    /// Whether others share this node's sessions.
+    /// Whether this node is part of a cluster.
     pub(crate) fn is_clustered(&self) -> bool {
         self.operators.is_some()
     }
 
-    /// What a node of a cluster waits for before it has its place.
+    /// Returns the reason why a cluster node has not joined yet.
     pub(crate) fn waits_for(&self) -> Option<String> {
         self.operators.as_ref().and_then(Operators::unready)
     }
 
-    /// What the rooms say; nothing before they are open.
+    /// Returns the components' probe; `None` before the server is assembled.
     pub(crate) fn probe(&self) -> Option<&dyn Probe> {
         self.probe.get().map(AsRef::as_ref)
     }

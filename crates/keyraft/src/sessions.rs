@@ -1,5 +1,4 @@
-//! From the settings to the cluster of sessions: who this node is, where it looks for others, how they prove who
-//! they are.
+//! Builds the session cluster's settings from the configuration: node identity, discovery and mutual TLS.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -14,10 +13,10 @@ use keyraft_store::Db;
 
 use crate::config::{Cluster, Config};
 
-/// The settings of the replicated log.
+/// Returns the settings of the replicated log.
 ///
 /// # Errors
-/// A master key that cannot be used.
+/// Fails for an unusable master key.
 pub(crate) fn settings(config: &Config, store: &Db, operators: Operators) -> anyhow::Result<Settings> {
     let cluster = &config.cluster;
     let mut settings = Settings::new(config.general.data_dir.join("cluster"));
@@ -54,7 +53,7 @@ pub(crate) fn settings(config: &Config, store: &Db, operators: Operators) -> any
         election_ms = format!("{}-{}", cluster.election_min.as_millis(), cluster.election_max.as_millis()),
         lost_ms = cluster.lost.as_millis(),
         connect_ms = cluster.connect.as_millis(),
-        "a node of a cluster"
+        "starting as a cluster node"
     );
     Ok(settings)
 }
@@ -70,7 +69,7 @@ fn discovery(cluster: &Cluster) -> Discovery {
     })
 }
 
-/// Certificates from files, or made by each node from what all of them share: the master key.
+/// Returns the node's TLS settings: certificates from files, or derived from the shared master key.
 fn tls(config: &Config) -> anyhow::Result<Tls> {
     let cluster = &config.cluster;
     if let (Some(ca), Some(cert), Some(key)) =

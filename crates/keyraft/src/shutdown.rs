@@ -1,4 +1,4 @@
-//! How a node stops: told once it finishes, told twice it goes.
+//! Handles shutdown signals: the first starts a graceful shutdown, and repeated ones force an exit.
 
 use std::time::Duration;
 
@@ -9,44 +9,44 @@ use tokio::{
 
 use crate::readiness::Readiness;
 
-/// Tells everything that serves when to stop.
+/// A shutdown signal shared by everything that serves.
 #[derive(Clone)]
 pub(crate) struct Stop(watch::Sender<bool>);
 
 impl Stop {
-    /// Nothing has to stop yet.
+    /// Creates a signal that is not triggered yet.
     pub(crate) fn new() -> Self {
         Self(watch::Sender::new(false))
     }
 
-    /// Stop taking new work.
+    /// Triggers the signal, so that no new work is accepted.
     pub(crate) fn now(&self) {
         self.0.send_replace(true);
     }
 
-    /// Returns when it is time to stop.
+    /// Waits until the signal is triggered.
     pub(crate) async fn wanted(&self) {
-        // The sender lives in `self`, so waiting ends with the word alone.
+        // The sender lives in `self`, so the wait cannot fail.
         let _ = self.0.subscribe().wait_for(|stop| *stop).await;
     }
 }
 
-/// SIGTERM and SIGINT, listened to from the moment this is made: earlier ones end the process as usual.
+/// Handlers for SIGTERM and SIGINT. A signal that arrives before they are installed ends the process as usual.
 pub(crate) struct Signals {
     terminate: Signal,
     interrupt: Signal,
 }
 
 impl Signals {
-    /// Begins to listen.
+    /// Installs the handlers.
     ///
     /// # Errors
-    /// The kernel's refusal.
+    /// Fails if a handler cannot be installed.
     pub(crate) fn listen() -> std::io::Result<Self> {
         Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
     }
 
-    /// Returns when somebody wants this process to end.
+    /// Waits for the next signal and returns its name.
     pub(crate) async fn next(&mut self) -> &'static str {
         tokio::select! {
             _ = self.terminate.recv() => "SIGTERM",
@@ -55,8 +55,9 @@ impl Signals {
     }
 }
 
-/// Waits for the word, then shows as not ready for `delay` while still serving, then says stop. A further
-/// signal cuts the delay short; one after that ends the process at once.
+/// Waits for a signal, reports not ready for `delay` while still serving, then triggers `stop`.
+///
+/// A further signal cuts the delay short, and one after that exits immediately.
 pub(crate) async fn on_signal(mut signals: Signals, readiness: Readiness, delay: Duration, stop: Stop) {
     let name = signals.next().await;
     tracing::info!("{name}: stopping; no longer ready");
@@ -67,6 +68,6 @@ pub(crate) async fn on_signal(mut signals: Signals, readiness: Readiness, delay:
     }
     stop.now();
     signals.next().await;
-    tracing::warn!("told again: ending at once; requests in progress are lost");
+    tracing::warn!("second signal received; exiting without draining requests");
     std::process::exit(130);
 }

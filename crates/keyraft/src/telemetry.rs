@@ -22,7 +22,7 @@ use tracing_subscriber::{
 pub(crate) use self::{http_metrics::Measured, http_spans::with_server_spans, traces::Traces};
 use crate::config::{Log, LogFormat, LogLevels};
 
-/// Upper bounds of the buckets of request times, in seconds.
+/// The upper bounds of the request duration buckets, in seconds.
 const SECONDS: [f64; 12] = [0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
 
 /// Starts logging to standard error; a panic becomes a log line as well.
@@ -63,14 +63,14 @@ pub(crate) fn start_logging(log: &Log, traces: Option<&Traces>) {
     if started.is_ok() {
         std::panic::set_hook(Box::new(|panic| {
             let place = panic.location().map(ToString::to_string).unwrap_or_default();
-            // The message may carry what a request said; the formatter escapes it.
+            // The message may contain request data; the formatter escapes it.
             tracing::error!(place, "panic: {}", panic.payload_as_str().unwrap_or("without a message"));
         }));
     }
 }
 
-/// What is logged. Libraries that tell more than anybody wants to know say less; who names one in `log.level` hears what
-/// he asked for, of its parts too.
+/// Builds the log filter. Noisy library targets get a higher threshold, unless `log.level` names them or one of their
+/// parents.
 fn filter(level: &LogLevels) -> Targets {
     let is_named = |target: &str| level.targets.iter().any(|(named, _)| target.starts_with(named.as_str()));
     let quiet = TALKATIVE.into_iter().filter(|(target, _)| !is_named(target));
@@ -88,11 +88,11 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    /// Begins to collect, also how long `loops` have been silent. There is one collector in a process: a second call
-    /// is an error.
+    /// Installs the recorder, which also reports the time since each of `loops` made progress. A process has only one
+    /// recorder, so a second call fails.
     ///
     /// # Errors
-    /// Another collector was there first.
+    /// Fails if a recorder is already installed.
     pub(crate) fn start(loops: Loops) -> Result<Self, BuildError> {
         let handle = builder()?.install_recorder()?;
         http_metrics::describe();
@@ -100,21 +100,22 @@ impl Metrics {
         Ok(Self { handle, loops })
     }
 
-    /// A collector that nothing reports to.
+    /// Creates metrics that are not installed as the global recorder.
     #[cfg(test)]
     pub(crate) fn detached() -> Self {
         let handle = builder().expect("fixed buckets").build_recorder().handle();
         Self { handle, loops: Loops::default() }
     }
 
-    /// Everything, in Prometheus's text format.
+    /// Renders all metrics in Prometheus's text format.
     pub(crate) fn render(&self) -> String {
         process::observe();
         self.loops.publish();
         self.handle.render()
     }
 
-    /// Folds new samples into the buckets. Without it, samples pile up between scrapes, or for ever without any.
+    /// Aggregates new samples into the buckets. Otherwise samples accumulate between scrapes, or forever if there are
+    /// none.
     pub(crate) fn fold(&self) {
         self.handle.run_upkeep();
     }

@@ -1,7 +1,7 @@
-//! This node's certificate: read at start, read again when its files change.
+//! Loads this node's HTTPS certificate at startup and reloads it when its files change.
 //!
-//! A renewed certificate must not need a restart. Files that do not fit together, as in the middle of a
-//! renewal, leave the old pair in place and are tried again.
+//! Renewing a certificate must not require a restart. If the files do not match, as in the middle of a renewal, the old
+//! pair stays in use and the reload is retried.
 
 use std::{
     path::{Path, PathBuf},
@@ -24,7 +24,7 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::shutdown::Stop;
 
-/// How often the files are looked at.
+/// The interval at which the files are checked for changes.
 const LOOK_EVERY: Duration = Duration::from_mins(1);
 
 /// The TLS settings of one listener.
@@ -41,10 +41,10 @@ pub(crate) struct Tls<'a> {
 }
 
 impl Tls<'_> {
-    /// A configuration that is limited to the allowed versions and cipher suites.
+    /// Returns a configuration builder that is limited to the allowed versions and cipher suites.
     ///
     /// # Errors
-    /// No available cipher suite of an allowed version is allowed.
+    /// Fails if no allowed cipher suite is available for an allowed version.
     pub(crate) fn builder(&self) -> Result<ConfigBuilder<ServerConfig, WantsVerifier>, rustls::Error> {
         let lists = |list: &[String], name: &str| list.iter().any(|entry| entry.eq_ignore_ascii_case(name));
         let mut provider = default_provider();
@@ -59,7 +59,7 @@ impl Tls<'_> {
     }
 }
 
-/// A certificate with its key, and where they come from.
+/// A certificate and its key, with the paths of their files.
 #[derive(Debug)]
 pub(crate) struct Certificate {
     files: [PathBuf; 2],
@@ -67,10 +67,10 @@ pub(crate) struct Certificate {
 }
 
 impl Certificate {
-    /// Reads the certificate, and makes the acceptor that serves it.
+    /// Reads the certificate and creates the acceptor that serves it.
     ///
     /// # Errors
-    /// A file that cannot be read, is no PEM, or a key that belongs to another certificate.
+    /// Fails if a file is unreadable or not PEM, or if the key does not match the certificate.
     pub(crate) fn open(tls: Tls<'_>) -> anyhow::Result<(Arc<Self>, TlsAcceptor)> {
         let current = watch::Sender::new(Arc::new(read(tls.certificate, tls.key)?));
         let certificate = Arc::new(Self { files: [tls.certificate.to_owned(), tls.key.to_owned()], current });
@@ -80,7 +80,7 @@ impl Certificate {
         Ok((certificate, TlsAcceptor::from(Arc::new(config))))
     }
 
-    /// Looks at the files once a minute and takes a new pair over, until `stop`.
+    /// Checks the files once a minute and loads a changed pair, until `stop`.
     pub(crate) async fn follow(self: Arc<Self>, stop: Stop, pulse: Pulse) {
         let mut seen = self.changed_at();
         loop {
@@ -95,9 +95,11 @@ impl Certificate {
                     Ok(pair) => {
                         seen = now;
                         self.current.send_replace(Arc::new(pair));
-                        tracing::info!("https: took over the renewed certificate");
+                        tracing::info!("https: loaded the renewed certificate");
                     }
-                    Err(error) => tracing::error!("https: the old certificate stays: {error:#}"),
+                    Err(error) => tracing::error!(
+                        "https: failed to reload the certificate; keeping the old one: {error:#}"
+                    ),
                 }
             }
         }
@@ -115,13 +117,12 @@ impl ResolvesServerCert for Certificate {
 }
 
 fn read(certificate: &Path, key: &Path) -> anyhow::Result<CertifiedKey> {
-    let chain =
-        CertificateDer::pem_file_iter(certificate)
-            .and_then(Iterator::collect::<Result<Vec<_>, _>>)
-            .with_context(|| format!("{} holds no certificate that can be read", certificate.display()))?;
-    anyhow::ensure!(!chain.is_empty(), "{} holds no certificate", certificate.display());
+    let chain = CertificateDer::pem_file_iter(certificate)
+        .and_then(Iterator::collect::<Result<Vec<_>, _>>)
+        .with_context(|| format!("{} contains no readable certificate", certificate.display()))?;
+    anyhow::ensure!(!chain.is_empty(), "{} contains no certificate", certificate.display());
     let private = PrivateKeyDer::from_pem_file(key)
-        .with_context(|| format!("{} holds no private key that can be read", key.display()))?;
+        .with_context(|| format!("{} contains no readable private key", key.display()))?;
     let pair = CertifiedKey::new(chain, any_supported_type(&private)?);
     pair.keys_match().with_context(|| format!("{} is the key of another certificate", key.display()))?;
     Ok(pair)

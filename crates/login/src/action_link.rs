@@ -1,7 +1,7 @@
-//! `GET /login-actions/action-token`: somebody follows a link that was mailed to him.
+//! `GET /login-actions/action-token`: handles an emailed action link.
 //!
-//! In the browser that asked for it the login simply goes on. In any other one, which may be that of a scanner of
-//! mails, following a link changes nothing: a page asks first, and its own link works in that browser alone.
+//! In the browser that requested the email, the login continues. In any other browser, which may be a mail scanner,
+//! opening the link changes nothing: it shows a confirmation page whose link works only in that browser.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ use crate::{
     view::{self, Confirmation, Notice},
 };
 
-/// Follows the link.
+/// Handles the request.
 pub(crate) async fn follow(State(login): State<Login>, arrival: Arrival) -> Response {
     let Some(key) = arrival.query.filled("key") else {
         return view::error_at(&arrival, StatusCode::BAD_REQUEST, "invalidRequestMessage");
@@ -55,7 +55,7 @@ async fn lead(login: &Login, arrival: &Arrival, key: &str) -> Result<Response, E
     if eligibility::check_user(realm, &user).is_err() {
         return refuse(login, arrival, Some(&token), "accountDisabledMessage").await;
     }
-    // The mail went to an address that is his no more: whoever reads it there must not become him.
+    // Prevents account takeover: the link was sent to an email address that the user no longer has.
     let purpose = token.purpose();
     if token.eml.is_some() && token.eml != user.user.email {
         let invites = purpose == Purpose::JoinOrganization;
@@ -87,11 +87,11 @@ async fn lead(login: &Login, arrival: &Arrival, key: &str) -> Result<Response, E
     }
 }
 
-/// A link that is good, and who follows it.
+/// A valid action link and its user.
 pub(crate) struct Followed {
     pub(crate) token: ActionToken,
     pub(crate) user: Arc<UserRecord>,
-    /// Whether this browser asked for it, or confirmed it.
+    /// Whether this browser requested or confirmed the link.
     pub(crate) is_own: bool,
 }
 
@@ -100,7 +100,7 @@ impl Followed {
         self.token.reduri.as_deref()
     }
 
-    /// Whether the person confirmed, on a page of ours, that he meant to follow a link that he was mailed.
+    /// Whether the user confirmed the link on the confirmation page.
     fn is_confirmed(&self) -> bool {
         self.is_own && self.token.oasid.is_some()
     }
@@ -116,8 +116,8 @@ impl Followed {
     }
 }
 
-/// The login that the link goes on with: the one that asked for it, in this browser, else a new one. The second
-/// value says which.
+/// Resumes the login that requested the link in this browser, or else starts a new one. The flag is true if it was
+/// resumed.
 async fn journey(
     login: &Login,
     arrival: &Arrival,
@@ -154,7 +154,7 @@ async fn begin(
     Journey::new(login.clone(), browser, request, browser_id, tab_id).await.map_err(|(_, error)| error)
 }
 
-/// A forgotten password: the link proves the steps of the flow that mail proves, and the flow says what is owed.
+/// Handles a password reset link: it passes the flow's email step, and the flow determines the required actions.
 async fn reset(mut journey: Journey, followed: Followed) -> Result<Response, Error> {
     journey.enter(Door::ResetCredentials);
     if let Ok(Step::Ask(prompt)) = journey.step().await?
@@ -167,14 +167,17 @@ async fn reset(mut journey: Journey, followed: Followed) -> Result<Response, Err
     Ok(journey.advance().await)
 }
 
-/// An address is confirmed: where the login asked for it, it goes on.
+/// Handles an email verification link. The login continues if it requested the verification.
 async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Error> {
     if !followed.is_own {
         let address = followed.token.eml.clone().unwrap_or_default();
         return confirm(&journey, &followed, Confirmation::Address(&address)).await;
     }
     let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
-    if !core.take_link(&realm, &followed.user.user.id, &followed.token.ticket(), journey.now).await? {
+    if !core
+        .consume_action_token(&realm, &followed.user.user.id, &followed.token.ticket(), journey.now)
+        .await?
+    {
         return Ok(view::error(&journey, StatusCode::BAD_REQUEST, "expiredActionMessage"));
     }
     core.change_user(&realm, &followed.user.user.id, |user| {
@@ -184,7 +187,7 @@ async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Er
     .await?;
     journey.event(EventType::VerifyEmail, None, &[]);
     let user = &followed.user.user;
-    // The tab may have gone on to another account, whose verification this link must not settle.
+    // The tab may have moved on to another account, whose verification this link must not complete.
     let is_own_login =
         !followed.is_confirmed() && journey.user.as_ref().is_some_and(|own| own.user.id == user.id);
     let awaits_first_password = user.required_actions.iter().any(|due| due == Action::UpdatePassword.alias())
@@ -202,7 +205,7 @@ async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Er
     Ok(journey.with_cookies(redirect(StatusCode::FOUND, &url)))
 }
 
-/// What an administrator asks for: done one after the other, and nobody is signed in at the end.
+/// Handles an administrator's execute-actions link: runs the actions in turn and signs nobody in.
 async fn execute(journey: Journey, followed: Followed) -> Result<Response, Error> {
     let actions = followed.token.rqac.clone().unwrap_or_default();
     let known = &journey.browser.realm.required_actions;
@@ -215,14 +218,14 @@ async fn execute(journey: Journey, followed: Followed) -> Result<Response, Error
     let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
     let id = &followed.user.user.id;
     if !followed.user.user.email_verified {
-        // Whoever has the link, and pressed the button, reads the mail.
+        // Opening and confirming the link proves control of the mailbox.
         core.change_user(&realm, id, |user| user.email_verified = true).await?;
     }
     let owed = actions.into_iter().filter(|action| action != action_id::VERIFY_EMAIL).collect();
     run_actions(journey, id, followed.link(true), owed).await
 }
 
-/// Leads the reader of a link through `owed` and the account's own required actions, without signing them in.
+/// Runs `pending_actions` and the account's own required actions, without signing the user in.
 async fn run_actions(
     mut journey: Journey,
     user: &UserId,
@@ -240,7 +243,7 @@ async fn run_actions(
     Ok(journey.advance().await)
 }
 
-/// Asks first. The link of that page is the mailed one, bound to this browser.
+/// Shows the confirmation page, whose link is the emailed one bound to this browser.
 pub(crate) async fn confirm(
     journey: &Journey,
     followed: &Followed,
@@ -257,7 +260,7 @@ pub(crate) async fn confirm(
     Ok(journey.with_cookies(view::confirm_link(journey, what, &href)))
 }
 
-/// A link that was good once: in the browser that asked for it the login begins again.
+/// Handles an expired link. In the browser that requested it, the login restarts.
 async fn expired(login: &Login, arrival: &Arrival, token: &ActionToken) -> Result<Response, Error> {
     match journey(login, arrival, token).await? {
         Some((mut journey, true)) => {
@@ -268,7 +271,7 @@ async fn expired(login: &Login, arrival: &Arrival, token: &ActionToken) -> Resul
     }
 }
 
-/// An error with the way back to the application that the link or the address names.
+/// Shows an error page that links back to the client named by the token or the URL.
 async fn refuse(
     login: &Login,
     arrival: &Arrival,

@@ -1,7 +1,7 @@
-//! Required actions: what a user must do before a login is finished.
+//! Required actions, which a user must complete before a login finishes.
 //!
-//! Due is what his account, the realm's policies or the application ask for, as far as the realm has the
-//! action switched on; in the realm's order. An action that is due and not built refuses the login by name.
+//! An action is due if the account, the realm's policies or the client requires it and the realm has it enabled.
+//! Actions run in the realm's order. A due action that is not implemented fails the login with an error that names it.
 
 mod configure_totp;
 pub(crate) mod pages;
@@ -30,29 +30,29 @@ use crate::{
     view::{self, Notice},
 };
 
-/// How a form of an action was taken.
+/// The result of submitting an action's form.
 pub(crate) enum Done {
-    /// It is done: go on.
+    /// The action is complete.
     Yes,
-    /// The page again, with what is wrong.
+    /// The page is shown again with an error.
     Again(Notice),
-    /// The link that the person came by was used meanwhile.
+    /// The action link was used in the meantime.
     Stale,
-    /// This is the answer.
+    /// The action produced its own response.
     Answered(Box<Response>),
 }
 
-/// What stands before the page of an action.
+/// The result of preparing an action's page.
 pub(crate) enum Prepared {
-    /// Nothing: show it.
+    /// The page can be shown.
     Show,
     /// There is nothing left to do.
     NotNeeded,
-    /// This is the answer instead.
+    /// This response is sent instead.
     Answered(Box<Response>),
 }
 
-/// Does what has to be done before the page of an action is shown.
+/// Performs the work that precedes an action's page.
 pub(crate) async fn prepare(
     journey: &mut Journey,
     action: Action,
@@ -81,7 +81,7 @@ pub(crate) async fn prepare(
     }
 }
 
-/// The page for who asks for a further device with a password alone: with it he would pass another client's step-up.
+/// Rejects adding another OTP device with only a password, which would bypass another client's step-up.
 async fn refuse_device(journey: &mut Journey, user: &UserRecord) -> Result<Option<Box<Response>>, Error> {
     journey.load_credentials().await?;
     let action = Action::ConfigureTotp;
@@ -97,10 +97,10 @@ async fn refuse_device(journey: &mut Journey, user: &UserRecord) -> Result<Optio
     Ok(is_refused.then(|| Box::new(view::error(journey, StatusCode::FORBIDDEN, "acrNotFulfilled"))))
 }
 
-/// The codes that `CONFIGURE_TOTP` offers, and what an app reads of them.
+/// The OTP credential that `CONFIGURE_TOTP` offers, and its URI for authenticator apps.
 pub(crate) use configure_totp::{offered as offered_otp, uri as otp_uri};
 
-/// The first action that is due; the inner error names one that this release does not have.
+/// Returns the first due action. The inner error names an action that is not implemented.
 pub(crate) async fn due(
     journey: &mut Journey,
     user: &UserRecord,
@@ -109,7 +109,7 @@ pub(crate) async fn due(
     let names = names_due(journey, user);
     let mut enabled: Vec<_> =
         journey.browser.realm.required_actions.iter().filter(|action| action.enabled).collect();
-    // A new account is nobody's until its email address is verified, so no credential may be set before that.
+    // A new account has no owner until its email address is verified, so no credential may be set before that.
     let is_new = journey.tab.door == Door::Registration;
     enabled.sort_by_key(|action| (!(is_new && action.alias == Action::VerifyEmail.alias()), action.priority));
     let Some(first) = enabled.into_iter().find(|action| names.contains(action.alias.as_str())) else {
@@ -138,7 +138,7 @@ fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
     {
         names.insert(action_id::UPDATE_PASSWORD.into());
     }
-    // A link that signs nobody in does what was mailed, whatever request is put beside it.
+    // A link that signs nobody in runs only its own actions, whichever request it is combined with.
     if let Some(asked) = &journey.request.action
         && journey.tab.link.as_ref().is_none_or(|link| !link.ends_here)
         && journey.tab.action_status.is_none()
@@ -147,13 +147,13 @@ fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
         names.insert(asked.clone());
     }
     if user.user.email.as_deref().unwrap_or_default().is_empty() {
-        // As in Keycloak: who has no address is not kept out for it.
+        // As in Keycloak, a user without an email address is not locked out.
         names.remove(action_id::VERIFY_EMAIL);
     }
     names
 }
 
-/// Takes the form of an action that is due.
+/// Handles the form of a due action.
 pub(crate) async fn submit(
     journey: &mut Journey,
     action: Action,
@@ -181,7 +181,7 @@ pub(crate) async fn submit(
     Ok(done)
 }
 
-/// An action is done: nobody is asked for it again.
+/// Marks an action as done, so that it is not requested again.
 async fn settle(journey: &mut Journey, action: Action, user: &UserRecord) -> Result<(), Error> {
     journey.core().remove_required_action(&journey.browser.realm, &user.user.id, action.alias()).await?;
     journey.note_done(action.alias());
@@ -195,18 +195,18 @@ async fn settle(journey: &mut Journey, action: Action, user: &UserRecord) -> Res
     Ok(())
 }
 
-/// Only what the application asked for may be left undone, never what the account needs.
+/// Whether the action may be cancelled: the client requested it and the account does not require it.
 pub(crate) fn is_cancellable(journey: &Journey, action: Action, user: &UserRecord) -> bool {
     let is_asked = journey.request.action.as_deref() == Some(action.alias());
     is_asked && !user.user.required_actions.iter().any(|due| due == action.alias())
 }
 
-/// What is wrong with the profile, for its page.
+/// Returns the validation errors of the user's profile.
 pub(crate) fn profile_faults(journey: &Journey, user: &UserRecord) -> Vec<Fault> {
     update_profile::faults(journey, user)
 }
 
-/// Reads the user again after a change, and binds the tab to his credentials as they are now.
+/// Reloads the user after a change and binds the authentication session to the current credentials.
 async fn reload(journey: &mut Journey, user: &UserRecord) -> Result<(), Error> {
     let realm = std::sync::Arc::clone(&journey.browser.realm);
     journey.user = journey.core().user(&realm, &user.user.id).await?;
@@ -219,7 +219,7 @@ async fn reload(journey: &mut Journey, user: &UserRecord) -> Result<(), Error> {
     Ok(())
 }
 
-/// Ends the user's other sessions; the one of this browser goes on.
+/// Ends all of the user's sessions except this browser's.
 pub(crate) async fn end_others(journey: &Journey, user: &UserRecord) -> Result<(), Error> {
     let own = journey.identity.as_ref().map(|identity| identity.session.sid.clone());
     let sessions = &journey.core().sessions;

@@ -12,7 +12,7 @@ use crate::{
     protocol::{Browser, LoginRequest},
 };
 
-/// What a browser brought to one of the endpoints.
+/// A browser's request to a login endpoint.
 pub(crate) struct Arrival {
     pub(crate) realm: Arc<RealmView>,
     pub(crate) query: Fields,
@@ -25,7 +25,7 @@ impl Arrival {
         CookieJar::read(&self.headers, &self.origin, &self.realm.realm)
     }
 
-    /// The browser as the rest of this room sees it.
+    /// Returns the [`Browser`] for this request and client.
     pub(crate) fn browser(&self, client: Arc<ClientView>) -> Browser {
         Browser {
             realm: Arc::clone(&self.realm),

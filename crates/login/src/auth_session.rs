@@ -1,11 +1,14 @@
-//! The sealed state of one login in progress: nothing of it is stored on the server.
+//! The sealed state of a login in progress, none of which is stored on the server.
 //!
-//! Two parts. *What the client asked* ([`LoginRequest`]) rides in `client_data` of every form action and
-//! link, bound to realm and client, so that a form that is too old, or whose cookies are gone, can always
-//! start the same client's request again. *What this browser has proven* ([`Tab`]) rides in one cookie per
-//! tab, bound to the browser's random cookie, the realm, the client and the tab; a stranger who only looks
-//! at the page has none. Forms carry a `session_code`, a keyed hash over browser, tab and progress: a form
-//! that was made for another browser, or before a step that was taken since, is not accepted.
+//! It has two parts:
+//!
+//! - The client's request ([`LoginRequest`]) travels in `client_data` of every form action and link, bound to the realm
+//!   and client. An expired form, or one whose cookies are gone, can therefore always restart the same request.
+//! - The browser's progress ([`AuthSession`]) travels in one cookie per tab, bound to the browser's random cookie, the
+//!   realm, the client and the tab. Merely viewing the login page sets no such cookie.
+//!
+//! Forms carry a `session_code`, a keyed hash of the browser, tab and progress. A form made for another browser or an
+//! earlier step is rejected.
 
 use std::collections::BTreeMap;
 
@@ -16,30 +19,30 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{flow::Progress, protocol::LoginRequest};
 
-/// A request larger than this does not fit into the URLs of forms.
+/// The maximum length of a sealed request in a form's URL.
 ///
-/// Room for three parameters of the greatest length; address and `Referer` together still fit a request's head.
+/// It fits three parameters of maximum length, and the URL and `Referer` together still fit in a request's headers.
 pub const MAX_CLIENT_DATA: usize = 20 * 1024;
 
-/// Bytes that layout and seal add to a part, at most.
+/// The maximum number of bytes that encoding and sealing add to a part.
 const SEAL: usize = 64;
 
-/// Bytes of a typed name that a tab keeps, to show it again: proxies refuse long cookies.
+/// The maximum bytes of the attempted username that are kept for redisplay, because proxies reject long cookies.
 const MAX_ATTEMPTED: usize = 96;
 
-/// Bytes that a tab has more once its user is known: his id behind its length, and the digest of his credentials.
+/// The bytes that a known user adds to an authentication session: the length-prefixed id and the credential digest.
 const OF_USER: usize = 1 + 36 + 8;
 
-/// The layout of both parts; another one is refused, as if it were broken.
+/// The format version of both parts. Any other version is treated as invalid.
 const VERSION: u8 = 5;
 
-/// Seals and opens both parts under keys of the login's own.
+/// Seals and opens both parts with keys derived for the login.
 #[derive(Clone, Debug)]
 pub struct Sealing {
     keys: DataKeys,
 }
 
-/// Where a part belongs: all of it is bound into the seal.
+/// The realm and client that a sealed part is bound to.
 #[derive(Clone, Copy, Debug)]
 pub struct Place<'a> {
     /// The realm's id.
@@ -48,97 +51,99 @@ pub struct Place<'a> {
     pub client_id: &'a str,
 }
 
-/// One tab of one browser.
+/// The browser tab that an authentication session is bound to.
 #[derive(Clone, Copy, Debug)]
 pub struct TabPlace<'a> {
     /// The browser's random cookie.
     pub browser: &'a str,
     /// The tab's id, as in form actions.
     pub tab_id: &'a str,
-    /// The level of authentication that its request asks for.
+    /// The level of authentication that the request asks for.
     pub level: Option<i64>,
-    /// The action that its request asks for; empty for none.
+    /// The action that the request asks for; empty for none.
     pub action: &'a str,
 }
 
 impl<'a> TabPlace<'a> {
-    /// Of a tab that serves that request. What was proven for one level or action is void beside another request's
-    /// `client_data`: half of a level would else pass for the whole.
+    /// Creates the reference for a tab that serves this request.
+    ///
+    /// Progress is bound to the level and action. Otherwise it could be combined with another request's `client_data`,
+    /// and a partly completed level would pass as complete.
     pub fn new(browser: &'a str, tab_id: &'a str, request: &'a LoginRequest) -> Self {
         Self { browser, tab_id, level: request.level, action: request.action.as_deref().unwrap_or_default() }
     }
 }
 
-/// Which of the realm's flows somebody walks.
+/// The realm flow that a login runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Door {
-    /// Signing in: the browser flow.
+    /// The browser flow.
     #[default]
     SignIn,
-    /// A forgotten password: the reset-credentials flow.
+    /// The reset credentials flow.
     ResetCredentials,
-    /// A new account: the registration flow.
+    /// The registration flow.
     Registration,
-    /// No flow: somebody came by a link that asks for actions.
+    /// No flow: the user opened an action link.
     Link,
 }
 
-/// The mailed link that somebody came by.
+/// The emailed link that started a login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FollowedLink {
-    /// What of it is taken once.
+    /// The link's single-use ticket.
     pub ticket: Ticket,
-    /// Whether this login took it.
+    /// Whether this login has consumed the ticket.
     pub taken: bool,
-    /// The address that it was sent to.
+    /// The email address that it was sent to.
     pub email: String,
-    /// Whether nobody is signed in at the end: it was not this browser that asked for the link.
+    /// Whether the login ends without a session, because another browser requested the link.
     pub ends_here: bool,
-    /// Where the way leads in the end, if the link says so.
+    /// The final redirect URI, if the link has one.
     pub redirect_uri: Option<String>,
 }
 
-/// A mail that was sent for this login.
+/// An email that was sent for this login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mailed {
-    /// The address.
+    /// The recipient.
     pub to: String,
-    /// When.
+    /// The time of sending.
     pub at: UnixMs,
 }
 
-/// What a browser tab has proven so far.
+/// The progress of a login in one browser tab.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tab {
-    /// When the first proof was given, and so when the tab's progress began.
+    /// The time at which the first step was passed.
     pub proven_at: UnixMs,
-    /// When the progress is void.
+    /// The time at which the progress expires.
     pub expires: UnixMs,
-    /// Who is signing in, once that is known.
+    /// The user, once identified.
     pub user: Option<UserId>,
-    /// What the person typed as user name.
+    /// The username as entered.
     pub attempted: String,
-    /// The user's credentials as they stood: a copy of the cookie dies when a password changes.
+    /// A digest of the user's credentials, so that a password change invalidates copies of the cookie.
     pub credentials: Vec<u8>,
-    /// Executions that succeeded.
+    /// The executions that succeeded.
     pub proven: BTreeMap<FlowId, String>,
-    /// Whether the person asked to stay signed in.
+    /// Whether the user checked "remember me".
     pub remember_me: bool,
-    /// How an action that the application asked for ended.
+    /// The outcome of an application-initiated action.
     pub action_status: Option<String>,
-    /// Which flow is walked.
+    /// The flow that runs.
     pub door: Door,
-    /// Actions that this login itself asks for, by alias, whatever the account says.
+    /// The aliases of the actions that this login requires in addition to the account's.
     pub owed: Vec<String>,
-    /// The link that it came by.
+    /// The action link that started the login.
     pub link: Option<FollowedLink>,
-    /// The mail that was sent for an action.
+    /// The email that was sent for an action.
     pub mailed: Option<Mailed>,
-    /// When the page of the action that is due, or of consent, was shown last.
+    /// The time at which the page of the due action, or the consent page, was last shown.
     pub shown: Option<UnixMs>,
-    /// The session that was recent enough for the action that is asked for: it stays so while the person types.
+    /// The session that was recent enough for the requested action. It stays so while the user fills in the form.
     pub recent: Option<String>,
-    /// Sealed separately, behind the other fields.
+    /// Sealed separately, after the other fields.
     #[serde(skip)]
     pub extension: TabExtension,
 }
@@ -155,14 +160,14 @@ pub struct TabExtension {
 }
 
 impl Tab {
-    /// Whether there is nothing to remember: a stranger at the page has no cookie.
+    /// Whether there is no progress to store, in which case no cookie is set.
     pub fn is_blank(&self) -> bool {
         let is_acting = self.shown.is_some() || self.recent.is_some() || self.action_status.is_some();
         let is_extended = self.extension != TabExtension::default();
         self.proven.is_empty() && !is_acting && !is_extended && self.link.is_none() && self.mailed.is_none()
     }
 
-    /// Its part that the flow walks on.
+    /// Returns the progress for the flow interpreter.
     pub fn progress(&self) -> Progress {
         Progress { proven: self.proven.clone(), chosen: self.extension.chosen.clone() }
     }
@@ -186,29 +191,29 @@ impl Sealing {
         (text.len() <= MAX_CLIENT_DATA).then_some(text)
     }
 
-    /// Opens `client_data`; `None` when it was not made here, for this realm and client.
+    /// Opens `client_data`; `None` unless it was sealed here for this realm and client.
     pub fn open_request(&self, place: Place<'_>, client_data: &str) -> Option<LoginRequest> {
         let (request, idp_hint) = self.open(&request_aad(place), client_data)?;
         Some(LoginRequest { idp_hint, ..request })
     }
 
-    /// Seals a tab's progress into its cookie.
+    /// Seals an authentication session into its cookie.
     pub fn seal_tab(&self, place: Place<'_>, at: TabPlace<'_>, tab: &Tab) -> Option<String> {
         let mut tab = tab.clone();
         tab.attempted.truncate(tab.attempted.floor_char_boundary(MAX_ATTEMPTED));
-        // As long for a name that nobody has: the cookie's length must not tell who has an account.
+        // Prevents user enumeration: padding makes the cookie equally long for an unknown username.
         let of_user = tab.user.as_ref().map_or(0, |id| 1 + id.as_str().len()) + tab.credentials.len();
         let padding = vec![0_u8; OF_USER.saturating_sub(of_user)];
         Some(encoding::base64url(&self.seal(&tab_aad(place, at), &(&tab, padding, &tab.extension))?))
     }
 
-    /// Opens a tab's cookie; `None` when it is foreign, broken or void.
+    /// Opens an authentication session's cookie; `None` if it is from elsewhere, invalid or expired.
     pub fn open_tab(&self, place: Place<'_>, at: TabPlace<'_>, cookie: &str, now: UnixMs) -> Option<Tab> {
         let ((tab, _padding), extension): ((Tab, Vec<u8>), _) = self.open(&tab_aad(place, at), cookie)?;
         (now < tab.expires).then_some(Tab { extension, ..tab })
     }
 
-    /// The `session_code` of a form: 43 characters that only this browser's tab, at this step, may send.
+    /// Returns a form's `session_code`: 43 characters that are valid only for this browser tab at this step.
     pub fn session_code(&self, place: Place<'_>, at: TabPlace<'_>, tab: &Tab) -> String {
         let mut data = tab_aad(place, at);
         data.extend_from_slice(b"|code");
@@ -219,14 +224,14 @@ impl Sealing {
         encoding::base64url(&self.keys.current().keyed_hash(&data))
     }
 
-    /// The secret of codes that are set up in this tab: 20 letters and digits, the same whenever the page is
-    /// shown, so that it need not be kept, nor taken from what a form says.
+    /// Derives the secret for an OTP setup in this tab: 20 letters and digits. It is stable across reloads, so it is
+    /// neither stored nor read from the form.
     pub fn otp_secret(&self, place: Place<'_>, at: TabPlace<'_>, user: &UserId) -> String {
         const LETTERS: &[u8; 62] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
         let mut data = tab_aad(place, at);
         data.extend_from_slice(b"|otp|");
         data.extend_from_slice(user.as_str().as_bytes());
-        // Bytes that would favour some letters are left out; two hashes always hold enough others.
+        // Rejection sampling avoids modulo bias; two hashes always leave enough bytes.
         let hashes = [&b"|1"[..], b"|2"].map(|suffix| {
             let mut data = data.clone();
             data.extend_from_slice(suffix);
@@ -241,7 +246,7 @@ impl Sealing {
         Some(self.keys.seal_bytes(aad, &plain))
     }
 
-    /// Opens a value and the extension behind it, which is empty if a node of format 1 sealed the value.
+    /// Opens a value and the extension after it, which is empty if a node of format 1 sealed the value.
     fn open<T: DeserializeOwned, E: DeserializeOwned + Default>(
         &self,
         aad: &[u8],
@@ -266,17 +271,17 @@ pub fn fits(request: &LoginRequest) -> bool {
     size.is_ok_and(|size| size + SEAL <= MAX_CLIENT_DATA / 4 * 3)
 }
 
-/// A fresh tab id: 11 characters, as Keycloak's.
+/// Generates a tab id of 11 characters, like Keycloak's.
 pub fn new_tab_id() -> String {
     random::base64url(8)
 }
 
-/// A fresh browser cookie: 24 characters, enough that nobody guesses one.
+/// Generates an unguessable browser cookie value of 24 characters.
 pub fn new_browser_id() -> String {
     random::base64url(18)
 }
 
-/// How long a tab's progress lasts.
+/// Returns the lifespan of an authentication session.
 pub fn tab_lifespan(access_code_lifespan_login_secs: i64) -> DurationMs {
     DurationMs::from_secs(access_code_lifespan_login_secs.max(1))
 }
@@ -290,7 +295,7 @@ fn tab_aad(place: Place<'_>, at: TabPlace<'_>) -> Vec<u8> {
     aad(&["tab", place.realm.as_str(), place.client_id, at.browser, at.tab_id, &level, at.action])
 }
 
-/// Length-prefixed, so that no two lists of parts read alike.
+/// Encodes parts with length prefixes, so that the encoding is unambiguous.
 fn aad(parts: &[&str]) -> Vec<u8> {
     let mut out = Vec::new();
     for part in parts {

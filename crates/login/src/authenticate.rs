@@ -1,4 +1,4 @@
-//! `/login-actions/authenticate`: the form of the flow's present step, shown again and submitted.
+//! `/login-actions/authenticate`: shows and handles the form of the flow's current step.
 
 use axum::response::Response;
 use http::StatusCode;
@@ -16,14 +16,14 @@ use crate::{
     view::{self, Notice},
 };
 
-/// `GET`: the page of the present step. With `execution` it follows a form that was too old.
+/// `GET`: shows the current step. The `execution` parameter is present after an expired form.
 pub(crate) async fn show(mut arrived: Arrived) -> Response {
-    let shown = show_step(&mut arrived.journey, &arrived.query).await;
-    arrived.answer(shown).await
+    let result = show_step(&mut arrived.journey, &arrived.query).await;
+    arrived.answer(result).await
 }
 
 async fn show_step(journey: &mut Journey, query: &Fields) -> Result<Option<Response>, Error> {
-    // A form's own address, opened instead of posted (a reload): the same page by its plain address.
+    // A form's action URL was opened instead of posted, as on a reload: redirect to the page's plain URL.
     if let Some(execution) = query.filled("session_code").and(query.filled("execution")) {
         let url = journey.url("authenticate", Some(execution), false);
         return Ok(Some(redirect(StatusCode::FOUND, &url)));
@@ -36,18 +36,22 @@ async fn show_step(journey: &mut Journey, query: &Fields) -> Result<Option<Respo
     }
 }
 
-/// `POST`: the form of the present step.
+/// `POST`: handles the form of the current step.
 pub(crate) async fn submit(Submitted { mut arrived, form }: Submitted) -> Response {
-    let taken = take(&mut arrived.journey, &arrived.query, &form).await;
+    let taken = handle_form(&mut arrived.journey, &arrived.query, &form).await;
     arrived.answer(taken).await
 }
 
-/// Takes a form. `None`: something was proven, go on.
-async fn take(journey: &mut Journey, query: &Fields, form: &Fields) -> Result<Option<Response>, Error> {
+/// Handles a form. `None` means that the flow continues.
+async fn handle_form(
+    journey: &mut Journey,
+    query: &Fields,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
     if is_finished(journey).await? {
         return Ok(Some(journey.tell(Refused::Expired).await));
     }
-    // Nothing was sent that could be taken: the page of the present step, and no word about it.
+    // Without a session code there is nothing to handle: show the current step without a message.
     if query.filled("session_code").is_none() {
         return Ok(None);
     }
@@ -62,7 +66,7 @@ async fn take(journey: &mut Journey, query: &Fields, form: &Fields) -> Result<Op
             answer(journey, prompt, form).await
         }
         Ok(Step::Ask(prompt)) => Ok(Some(view::page_expired(journey, prompt.execution.as_str()))),
-        // Signed in meanwhile, in another tab: this one goes on with that session, unless it names someone else.
+        // The user signed in from another tab. Continue with that session, unless the form names another user.
         Ok(Step::Done(_)) => other_person(journey, form).await,
         Ok(Step::Redirect(_)) | Err(_) => Ok(None),
     }
@@ -97,7 +101,7 @@ async fn take_first(
     }
 }
 
-/// Takes the form of the current step: a choice of another way, a cancellation or an answer.
+/// Handles the form of the current step: "try another way", a cancellation or a credential.
 async fn answer(journey: &mut Journey, prompt: Prompt, form: &Fields) -> Result<Option<Response>, Error> {
     if form.has("tryAnotherWay") {
         return Ok(Some(view::select_authenticator(journey, &prompt)));
@@ -122,7 +126,7 @@ async fn answer(journey: &mut Journey, prompt: Prompt, form: &Fields) -> Result<
     verified
 }
 
-/// Whether this very login was finished before: its form is of the past.
+/// Whether this login has already finished, so that its form is stale.
 async fn is_finished(journey: &Journey) -> Result<bool, Error> {
     let Some(identity) = &journey.identity else { return Ok(false) };
     let (realm, user) = (&identity.session.realm, &identity.session.user);

@@ -1,7 +1,7 @@
 //! Dispatches to the authenticators, one file each. Their rows are in `keyraft_core::flows::providers`.
 //!
-//! An authenticator has up to three functions. `authenticate` is pure and tells the interpreter whether the step is
-//! passed or needs the user. `challenge` renders its page, and `verify` checks the submitted form.
+//! An authenticator has up to three functions. `authenticate` is pure and returns whether the step is passed or needs
+//! the user. `challenge` renders its page, and `verify` checks the submitted form.
 
 mod choose_user;
 mod cookie;
@@ -73,7 +73,7 @@ pub(crate) fn is_answerable(authenticator: Authenticator, door: Door) -> bool {
     }
 }
 
-/// The page of a step.
+/// Renders the page of a step.
 pub(crate) fn challenge(journey: &Journey, prompt: &Prompt, notice: &Notice) -> Response {
     use Authenticator as A;
     let page = match prompt.authenticator {

@@ -1,4 +1,4 @@
-//! Consent: the person allows a client what it asks for, once.
+//! Asks the user to consent to a client's requested scopes.
 
 use axum::response::Response;
 use keyraft_core::{
@@ -16,10 +16,10 @@ use crate::{
     view,
 };
 
-/// The name by which Keycloak addresses the consent page.
+/// Keycloak's `execution` value for the consent page.
 pub(crate) const EXECUTION: &str = "OAUTH_GRANT";
 
-/// Whether this person has yet to allow this client something that it asks for.
+/// Whether the client requests something that the user has not consented to yet.
 pub(crate) async fn is_due(journey: &Journey, user: &UserRecord) -> Result<bool, Error> {
     let demands = journey.request.demands_consent;
     if !journey.browser.client.client.consent_required && !demands {
@@ -34,30 +34,30 @@ pub(crate) async fn is_due(journey: &Journey, user: &UserRecord) -> Result<bool,
     Ok(consent_screen::is_missing(&asked, given.as_ref()))
 }
 
-/// What the page asks about.
+/// Returns the items that the consent page lists.
 pub(crate) fn asked_for<'a>(journey: &'a Journey, user: &UserRecord) -> Vec<Asked<'a>> {
     let (realm, client) = (&journey.browser.realm, &journey.browser.client.client);
     consent_screen::asked_for(realm, client, user, realm.scopes_of(&journey.request.scopes))
 }
 
-/// The page, which lasts as long as that of an action.
+/// Shows the consent page, which expires like the page of a required action.
 pub(crate) fn page(journey: &mut Journey, user: &UserRecord) -> Response {
     journey.tab.shown = Some(journey.now);
     journey.keep_tab();
     view::consent(journey, user, asked_for(journey, user))
 }
 
-/// `POST /login-actions/consent`: the person's answer.
+/// `POST /login-actions/consent`: handles the user's decision.
 pub(crate) async fn submit(Submitted { mut arrived, form }: Submitted) -> Response {
-    let taken = take(&mut arrived.journey, &form).await;
+    let taken = handle_form(&mut arrived.journey, &form).await;
     arrived.answer(taken).await
 }
 
-async fn take(journey: &mut Journey, form: &Fields) -> Result<Option<Response>, Error> {
+async fn handle_form(journey: &mut Journey, form: &Fields) -> Result<Option<Response>, Error> {
     if is_late(journey) {
         return begin_anew(journey).await;
     }
-    // A page that has outlived its tab's cookie is of no known age.
+    // The age of a page that outlived its authentication session is unknown.
     let is_ours = journey.tab.shown.is_some() && journey.is_session_code(form.get("code"));
     if !is_ours || !journey.is_done().await? {
         return Ok(None);

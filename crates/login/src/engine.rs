@@ -24,17 +24,17 @@ use crate::{
 };
 
 impl Journey {
-    /// What comes next, whatever that is.
+    /// Continues with the next step of the login.
     pub(crate) async fn advance(&mut self) -> Response {
         self.answer(Ok(None)).await
     }
 
-    /// Answers with what a handler took: its own page, else whatever comes next.
+    /// Responds with the handler's page or, if it has none, with the next step.
     pub(crate) async fn answer(&mut self, taken: Result<Option<Response>, Error>) -> Response {
         self.conclude(taken).await.unwrap_or_else(|error| view::unavailable(&self.browser, &error))
     }
 
-    /// The answer, once the log knows of the attempt that was right.
+    /// Returns the response after a successful attempt has been recorded in the Raft log.
     pub(crate) async fn conclude(
         &mut self,
         taken: Result<Option<Response>, Error>,
@@ -50,7 +50,7 @@ impl Journey {
         self.next_saying(Notice::None).await
     }
 
-    /// What comes next; a page that asks says this first.
+    /// Continues with the next step, showing `notice` on its page.
     pub(crate) async fn next_saying(&mut self, notice: Notice) -> Result<Response, Error> {
         if !self.is_open() {
             let key = match self.tab.door {
@@ -76,12 +76,12 @@ impl Journey {
                 _ if self.request.silent => Ok(self.tell(Refused::LoginRequired).await),
                 _ => self.page(&prompt, notice).await,
             },
-            // Boxed: who is shown a page carries none of it along.
+            // Boxed, so that requests that only show a page do not carry this large future.
             Ok(Step::Done(_)) => Box::pin(self.after_flow()).await,
         }
     }
 
-    /// Whether this tab came by a link for a forgotten password that was mailed to its user.
+    /// Whether this tab opened a password reset link that was sent to its user.
     fn has_read_mail(&self) -> bool {
         let (Some(link), Some(user)) = (&self.tab.link, &self.user) else { return false };
         self.tab.door == Door::ResetCredentials
@@ -93,14 +93,14 @@ impl Journey {
         let Some(user) = self.user.clone() else {
             return Ok(self.refuse(&Refusal::NoWay).await);
         };
-        // The client named whom it means: a code for anybody else would sign the wrong person in there.
+        // The client named a specific user; a code for another one would sign the wrong user in there.
         if self.request.subject.as_deref().is_some_and(|subject| subject != user.user.id.as_str()) {
             return Ok(self.tell(Refused::LoginRequired).await);
         }
         match actions::due(self, &user).await? {
             Err(not_built) => return Ok(self.refuse(&Refusal::NotBuilt(not_built)).await),
             Ok(Some(action)) if self.request.silent => {
-                tracing::debug!(?action, "prompt=none, and an action is due");
+                tracing::debug!(?action, "prompt=none failed because a required action is due");
                 return Ok(self.tell(Refused::InteractionRequired).await);
             }
             Ok(Some(action)) => return Ok(self.go_to(action.alias())),
@@ -133,7 +133,7 @@ impl Journey {
         self.finish(user).await
     }
 
-    /// All that a mailed link asked for is done, and it was not this browser that asked: nobody is signed in.
+    /// Ends a login without a session, after the actions of a link that another browser requested.
     async fn end_here(&mut self, link: &FollowedLink) -> Result<Response, Error> {
         self.take_link().await?;
         self.event(EventType::ExecuteActions, None, &[]);

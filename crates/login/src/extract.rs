@@ -1,7 +1,8 @@
-//! How a request finds its login in progress again: the one beginning of every endpoint of this room.
+//! The extractors with which every login endpoint restores the login in progress.
 //!
-//! A handler asks for an [`Arrival`] where it needs the realm alone, for an [`Arrived`] where there must be a login
-//! in progress, and for a [`Submitted`] where that brings a form; whoever has none is answered before the handler runs, with a way on where there is one.
+//! A handler takes a [`BrowserRequest`] if it needs only the realm, a [`ResumedLogin`] if a login must be in progress,
+//! and a [`FormSubmission`] if that comes with a form. Requests without a login are answered before the handler runs,
+//! with a link to continue if there is one.
 
 use std::sync::Arc;
 
@@ -21,17 +22,17 @@ use crate::{
     view,
 };
 
-/// The client of a person's own pages, which every realm has.
+/// The client of the account pages, which every realm has.
 const ACCOUNT: &str = "account";
 
-/// A browser that came back to its login in progress.
+/// A request that continues a login in progress.
 pub(crate) struct Arrived {
     pub(crate) journey: Journey,
     pub(crate) query: Fields,
 }
 
 impl Arrived {
-    /// See [`Journey::answer`].
+    /// See [`AuthContext::respond`].
     pub(crate) async fn answer(&mut self, taken: Result<Option<Response>, Error>) -> Response {
         self.journey.answer(taken).await
     }
@@ -64,7 +65,7 @@ impl FromRequestParts<Login> for Arrived {
     async fn from_request_parts(parts: &mut Parts, login: &Login) -> Result<Self, Response> {
         let arrival = Arrival::from_request_parts(parts, login).await?;
         let mut journey = arrival.journey(login).await.map_err(|response| *response)?;
-        // The last command would refuse it too, but on the way there a copy of its cookie could set a password.
+        // The final command would reject a finished login too, but before that a replayed cookie could set a password.
         match journey.is_over().await {
             Ok(false) => Ok(Self { journey, query: arrival.query }),
             Ok(true) => {
@@ -76,8 +77,8 @@ impl FromRequestParts<Login> for Arrived {
     }
 }
 
-/// A browser that came back with a form. The form is judged before anybody asks whose it is: what is too much is
-/// refused the same way from everybody, and costs no look at the login.
+/// A form posted to a login in progress. The form's limits are checked first, so an oversized one gets the same error
+/// for everyone and costs no lookup.
 pub(crate) struct Submitted {
     pub(crate) arrived: Arrived,
     pub(crate) form: Fields,
@@ -96,10 +97,10 @@ impl FromRequest<Login> for Submitted {
 }
 
 impl Arrival {
-    /// The client and the request that the address names; the inner `None` when it names none that is known.
+    /// Returns the client and login request named in the URL, or `None` if they are unknown.
     ///
     /// # Errors
-    /// The answer to give instead, where client or realm are switched off or nothing can be known now.
+    /// The response to send if the client or realm is disabled or cannot be loaded.
     pub(crate) async fn asked(
         &self,
         login: &Login,
@@ -116,10 +117,10 @@ impl Arrival {
         Ok(Some((client, request)))
     }
 
-    /// A browser that comes for nothing but its own account; `None` where the realm has no pages for that.
+    /// Returns the [`Browser`] for the account client; `None` if the realm has none.
     ///
     /// # Errors
-    /// The answer to give instead, where nothing can be known now.
+    /// The response to send if the client cannot be loaded.
     pub(crate) async fn account(&self, login: &Login) -> Result<Option<Browser>, Box<Response>> {
         let found = login.parts().core.client(&self.realm, ACCOUNT).await;
         let client = found.map_err(|error| {
@@ -129,10 +130,10 @@ impl Arrival {
         Ok(client.filter(is_open).map(|client| self.browser(client)))
     }
 
-    /// Puts the login in progress together again.
+    /// Restores the login in progress.
     ///
-    /// Without its cookies a browser cannot go on: whoever lost them starts the same request again, where
-    /// `client_data` still says which it was; else there is nothing to start.
+    /// A browser that lost its cookies cannot continue. It restarts the same request if `client_data` still identifies
+    /// one.
     async fn journey(&self, login: &Login) -> Result<Journey, Box<Response>> {
         let asked = self.asked(login).await?;
         let browser_id = self.cookies().get(BROWSER).map(str::to_owned);

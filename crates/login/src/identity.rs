@@ -1,8 +1,8 @@
-//! Who is signed in on this browser: the identity cookie and the live session that it names.
+//! The identity cookie, which identifies the browser's single sign-on session.
 //!
-//! The cookie is a token of its own kind, signed with the realm's HMAC key; the session behind it is what
-//! counts. `KEYCLOAK_SESSION` is its readable shadow, a digest that the session iframe of browser libraries
-//! compares (OpenID Connect Session Management 1.0).
+//! The cookie is a token of its own type, signed with the realm's HMAC key; the session that it names is authoritative.
+//! `KEYCLOAK_SESSION` is a script-readable digest of the session id, which the session iframe compares (OpenID Connect
+//! Session Management 1.0).
 
 use std::sync::Arc;
 
@@ -21,21 +21,21 @@ use serde::{Deserialize, Serialize};
 pub const IDENTITY: Cookie =
     Cookie { name: "keyraft-identity", scripts: false, same_site: SameSite::None, keycloak: false };
 
-/// Its readable shadow; Keycloak's name, because its scripts look for it.
+/// The script-readable session digest. It has Keycloak's name, because Keycloak's scripts look for it.
 pub const SESSION: Cookie =
     Cookie { name: "KEYCLOAK_SESSION", scripts: true, same_site: SameSite::None, keycloak: true };
 
-/// The name to fill in for people who asked to stay signed in; Keycloak's name, it outlives sessions.
+/// The username to prefill for users who checked "remember me". It has Keycloak's name and outlives sessions.
 pub const REMEMBER_ME: Cookie =
     Cookie { name: "KEYCLOAK_REMEMBER_ME", scripts: false, same_site: SameSite::None, keycloak: true };
 
-/// `KEYCLOAK_REMEMBER_ME` lives a year, as Keycloak's.
+/// The lifetime of `KEYCLOAK_REMEMBER_ME`: a year, as in Keycloak.
 const REMEMBER_NAME: DurationMs = DurationMs::from_secs(31_536_000);
 
-/// What a cookie's text cannot hold as it is (RFC 6265 section 4.1.1), and `%` itself.
+/// The characters to escape in a cookie value (RFC 6265 section 4.1.1), and `%` itself.
 const COOKIE_UNSAFE: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b',').add(b';').add(b'\\').add(b'%');
 
-/// `typ` of the identity token: no other door accepts it, and this one accepts no other.
+/// The `typ` of the identity token. No other endpoint accepts it, and no other `typ` is accepted here.
 const TYP: &str = "Serialized-ID";
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -50,19 +50,19 @@ struct Claims {
     state_checker: String,
 }
 
-/// The live session that this browser's cookie names, and the cookie's anti-forgery text.
+/// The live session that the identity cookie names, and the cookie's CSRF secret.
 #[derive(Clone, Debug)]
 pub struct Identity {
     /// The session.
     pub session: Arc<UserSession>,
-    /// Keycloak's `state_checker`: forms of a signed-in person carry it.
+    /// Keycloak's `state_checker`, which protects the forms of a signed-in user.
     pub state_checker: String,
 }
 
-/// The session that this browser is signed in with, if it is alive.
+/// Returns the browser's session, if it is still active.
 ///
 /// # Errors
-/// [`Error::Unavailable`] when that cannot be known now.
+/// [`Error::Unavailable`] if the session cannot be looked up.
 pub async fn find(
     core: &Core,
     realm: &RealmView,
@@ -87,11 +87,11 @@ fn verify(realm: &RealmView, issuer: &str, token: &str) -> Option<Claims> {
     (claims.typ == TYP && claims.iss == issuer).then_some(claims)
 }
 
-/// What the identity cookie says for a session.
+/// The signed value of an identity cookie.
 #[derive(Debug)]
 pub struct Signed(String);
 
-/// Signs what the identity cookie says for that session.
+/// Signs the identity cookie for a session.
 ///
 /// # Errors
 /// As [`Core::sign_for_itself`].
@@ -116,23 +116,23 @@ pub async fn sign(
     core.sign_for_itself(realm, &claims).await.map(Signed)
 }
 
-/// Signs this browser in: sets the cookie and its shadow for that session.
+/// Signs the browser in by setting the identity and `KEYCLOAK_SESSION` cookies.
 pub fn set(realm: &RealmView, session: &UserSession, signed: &Signed, now: UnixMs, cookies: &mut CookieJar) {
     let max = realm.realm.session_max(session.remember_me);
     let left = session.started.plus(max).since(now);
     let lifetime = if session.remember_me { Lifetime::For(left) } else { Lifetime::Browser };
     cookies.set(IDENTITY, &signed.0, lifetime);
-    // As in Keycloak, the shadow lives for the realm's whole maximum from now; the session behind it rules.
+    // As in Keycloak, this cookie lasts the realm's full maximum from now; the session itself is authoritative.
     cookies.set(SESSION, &shadow(&session.sid), Lifetime::For(max.max(DurationMs::from_secs(1))));
 }
 
-/// Makes this browser forget who is signed in.
+/// Clears the identity and `KEYCLOAK_SESSION` cookies.
 pub fn clear(cookies: &mut CookieJar) {
     cookies.clear(IDENTITY);
     cookies.clear(SESSION);
 }
 
-/// The person signs out: the browser forgets his name as well.
+/// Clears the session cookies and the remembered username on logout.
 pub fn sign_out(cookies: &mut CookieJar) {
     clear(cookies);
     if cookies.get(REMEMBER_ME).is_some() {
@@ -140,19 +140,19 @@ pub fn sign_out(cookies: &mut CookieJar) {
     }
 }
 
-/// Remembers a user name for the next form, as Keycloak does for people who stay signed in.
+/// Remembers a username for the next login, as Keycloak does for "remember me".
 pub(crate) fn remember_name(name: &str, cookies: &mut CookieJar) {
     let name = utf8_percent_encode(name, COOKIE_UNSAFE);
     cookies.set(REMEMBER_ME, &format!("\"username:{name}\""), Lifetime::For(REMEMBER_NAME));
 }
 
-/// The user name that this browser remembers.
+/// Returns the remembered username.
 pub(crate) fn remembered_name(cookies: &CookieJar) -> Option<String> {
     let name = cookies.get(REMEMBER_ME)?.strip_prefix("username:")?;
     percent_decode_str(name).decode_utf8().ok().map(std::borrow::Cow::into_owned)
 }
 
-/// What `KEYCLOAK_SESSION` holds for a session: base64url of SHA-384 of its `sid`.
+/// Returns the value of `KEYCLOAK_SESSION` for a session: the base64url-encoded SHA-384 of its `sid`.
 pub fn shadow(sid: &str) -> String {
     encoding::base64url(&digest::sha384(sid.as_bytes()))
 }

@@ -1,8 +1,7 @@
-//! Invitations to organizations: whoever has an account confirms and is a member, anybody else makes an account first.
+//! Handles organization invitations: an existing user confirms and joins, and anyone else registers first.
 //!
-//! What makes a mailed link good is the invitation's row, and nothing that a browser says about it: the row is looked at
-//! again at every step, it says which organization and which address it is for, and it goes with the step that makes
-//! somebody a member.
+//! Only the invitation's row makes a link valid, never the browser's state. The row is read again at every step,
+//! determines the organization and email address, and is deleted by the step that adds the member.
 
 use std::sync::Arc;
 
@@ -27,8 +26,8 @@ use crate::{
 };
 
 impl Login {
-    /// Begins with the mail that invites somebody to an organization who has no account yet. Its `token` opens the door to a
-    /// new one, where the realm keeps that shut as well.
+    /// Starts registration from an organization invitation. Its `token` allows registration even if the realm has
+    /// disabled it.
     pub fn begin_invited(
         &self,
         realm: Arc<RealmView>,
@@ -40,8 +39,8 @@ impl Login {
     }
 }
 
-/// Somebody with an account follows the link that invites him: he is asked first, then he is a member. He is not
-/// signed in by it, and what else his account has to do waits until he is.
+/// Handles the invitation link of an existing user, who confirms and then joins. It does not sign the user in, and
+/// required actions wait for the next login.
 pub(crate) async fn join(journey: Journey, followed: Followed) -> Result<Response, Error> {
     let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
     let (token, user) = (&followed.token, &followed.user);
@@ -67,7 +66,7 @@ pub(crate) async fn join(journey: Journey, followed: Followed) -> Result<Respons
     }
     match core.accept_invitation(&realm, &invited.invitation, &user.user.id).await {
         Ok(()) => {}
-        // Somebody was faster, or this link was followed twice at once.
+        // A concurrent request won, or the link was opened twice at once.
         Err(Error::NotFound(_) | Error::Conflict { .. }) => {
             refused("invalid_token");
             return Ok(view::error(&journey, StatusCode::BAD_REQUEST, STALE));
@@ -79,7 +78,7 @@ pub(crate) async fn join(journey: Journey, followed: Followed) -> Result<Respons
     Ok(journey.with_cookies(redirect(StatusCode::FOUND, followed.back().unwrap_or(&account))))
 }
 
-/// Somebody without an account follows the link that invites him: to the form of a new one.
+/// Handles the invitation link of a new user by starting registration.
 pub(crate) async fn register(login: &Login, arrival: &Arrival) -> Response {
     match lead(login, arrival).await {
         Ok(response) => response,
@@ -93,7 +92,7 @@ async fn lead(login: &Login, arrival: &Arrival) -> Result<Response, Error> {
     let now = core.sessions.view().await?.now();
     let key = arrival.query.filled("token").unwrap_or_default();
     let token = match ActionToken::read(realm, &arrival.origin.issuer(&realm.realm), key, now) {
-        // One for a user is no key to this door.
+        // An invitation for an existing user does not allow registration.
         Ok(token) if token.purpose() == Purpose::JoinOrganization && token.sub.is_empty() => token,
         Ok(_) | Err(Unusable::Invalid) => return refuse("invalidCodeMessage"),
         Err(Unusable::Expired(_)) => return refuse("expiredActionTokenNoSessionMessage"),

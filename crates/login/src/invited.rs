@@ -3,10 +3,10 @@
 use keyraft_core::{Core, Error, RealmView, action_tokens::ActionToken, organizations};
 use keyraft_model::{Invitation, InvitationId, MultiAttributes, UnixMs, text};
 
-/// What is said of a link that was used, taken back or replaced by another one.
+/// The message key for a link that was used, revoked or replaced.
 pub(crate) const STALE: &str = "staleInviteOrgLink";
 
-/// What is said where the organization takes nobody at present.
+/// The message key for a disabled organization.
 pub(crate) const CLOSED: &str = "orgDisabledMessage";
 
 /// An invitation that can be accepted now.
@@ -14,12 +14,12 @@ pub(crate) const CLOSED: &str = "orgDisabledMessage";
 pub(crate) struct Invited {
     /// The invitation.
     pub(crate) invitation: Invitation,
-    /// What the organization is called.
+    /// The organization's name.
     pub(crate) organization: String,
 }
 
 impl Invited {
-    /// Finds an invitation that can be accepted; the inner error is the key of what to say instead.
+    /// Finds an invitation that can be accepted. The inner error is a message key.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -43,7 +43,7 @@ impl Invited {
         })
     }
 
-    /// The one that a link is for: the link names its organization and its address too.
+    /// Finds the invitation of a link, whose organization and email address must match too.
     pub(crate) async fn of_link(
         core: &Core,
         realm: &RealmView,
@@ -59,12 +59,12 @@ impl Invited {
         }))
     }
 
-    /// Whether it was sent to that address; case does not count.
+    /// Whether it was sent to this email address, ignoring case.
     pub(crate) fn is_for(&self, email: &str) -> bool {
         text::lower(email) == self.invitation.email
     }
 
-    /// What a new account begins with.
+    /// Returns the initial attributes of a new account.
     pub(crate) fn values(&self) -> MultiAttributes {
         let Invitation { email, first_name, last_name, .. } = &self.invitation;
         let known =

@@ -29,7 +29,7 @@ use crate::{
     protocol::{Browser, LoginRequest, Protocol},
 };
 
-/// One request of a login in progress.
+/// The context of one request in a login in progress.
 pub(crate) struct Journey {
     pub(crate) login: Login,
     pub(crate) browser: Browser,
@@ -38,25 +38,25 @@ pub(crate) struct Journey {
     pub(crate) browser_id: String,
     pub(crate) tab_id: String,
     pub(crate) tab: Tab,
-    /// Who is signed in on this browser already.
+    /// The browser's existing single sign-on session.
     pub(crate) identity: Option<Identity>,
-    /// Who signs in, once that is known: from the tab's proofs, else from the live session.
+    /// The user, once known: from the authentication session, or else from the existing session.
     pub(crate) user: Option<Arc<UserRecord>>,
-    /// His credentials, once somebody asked.
+    /// The user's credentials, loaded on demand.
     pub(crate) credentials: Option<Vec<CredentialSummary>>,
     /// The roles that conditions of the realm's flows name.
     pub(crate) roles: NamedRoles,
-    /// The invitation that the request names, while it is good.
+    /// The invitation that the request names, if it is still valid.
     pub(crate) invited: Option<Invited>,
     /// The result of the flow, once it has succeeded in this request.
     pub(crate) completion: Completion,
-    /// The attempt at a secret that was right in this request.
+    /// The successful credential attempt of this request.
     pub(crate) attempt: RightAttempt,
     pub(crate) now: UnixMs,
 }
 
 impl Journey {
-    /// Puts a journey together; the error carries what is needed for a page that says so.
+    /// Builds the context. The error carries the data for an error page.
     pub(crate) async fn new(
         login: Login,
         mut browser: Browser,
@@ -88,33 +88,33 @@ impl Journey {
         }
     }
 
-    /// The id of this login: of this tab in this browser.
+    /// Returns the id of this login, derived from the browser and the tab.
     pub(crate) fn login_id(&self) -> String {
         let text = format!("{}|{}", self.browser_id, self.tab_id);
         encoding::base64url(&digest::sha256(text.as_bytes()))
     }
 
-    /// What mailed links know this login by: Keycloak's form, a session, a tab and a client.
+    /// Returns the id of this login in action links, in Keycloak's format: session, tab and client.
     pub(crate) fn asid(&self) -> String {
         format!("{}.{}.{}", self.login_id(), self.tab_id, self.browser.client.client.id)
     }
 
-    /// The secret of codes that are set up in this tab.
+    /// Returns the secret for an OTP setup in this tab.
     pub(crate) fn otp_secret(&self, user: &UserId) -> String {
         self.login.parts().sealing.otp_secret(self.place(), self.at(), user)
     }
 
-    /// Whether the user, whose credentials were read, holds codes.
+    /// Whether the user has an OTP credential. The credentials must be loaded.
     pub(crate) fn has_otp(&self) -> bool {
         self.credentials.iter().flatten().any(|credential| credential.kind == credential_type::OTP)
     }
 
-    /// The names of the scopes that were asked for.
+    /// Returns the names of the requested scopes.
     pub(crate) fn scope_names(&self) -> Vec<String> {
         self.browser.realm.scopes_of(&self.request.scopes).map(|scope| scope.name.clone()).collect()
     }
 
-    /// Notes that an action is done.
+    /// Records that an action is done.
     pub(crate) fn note_done(&mut self, alias: &str) {
         self.tab.shown = None;
         self.tab.owed.retain(|owed| owed != alias);
@@ -142,7 +142,8 @@ impl Journey {
                 .await?
                 .is_none_or(|user| eligibility::check_user(&browser.realm, &user).is_err())
         {
-            // Enabled again, he signs in anew: a session that met its user disabled is over, as in Keycloak.
+            // As in Keycloak, a session ends when its user is found disabled; after being re-enabled, the user signs in
+            // again.
             core.sessions.end(&found.session.sid, Kind::Online).await?;
             identity::clear(&mut browser.cookies);
             identity = None;
@@ -190,18 +191,18 @@ impl Journey {
         TabPlace::new(&self.browser_id, &self.tab_id, &self.request)
     }
 
-    /// Uses the link up that this login came by; says whether it was still there to be used.
+    /// Consumes this login's action link and returns whether it was still unused.
     pub(crate) async fn take_link(&mut self) -> Result<bool, Error> {
         let (Some(link), Some(user)) = (self.tab.link.clone(), self.user.clone()) else { return Ok(true) };
         if link.taken {
             return Ok(true);
         }
         let realm = Arc::clone(&self.browser.realm);
-        if !self.core().take_link(&realm, &user.user.id, &link.ticket, self.tab.proven_at).await? {
+        if !self.core().consume_action_token(&realm, &user.user.id, &link.ticket, self.tab.proven_at).await? {
             return Ok(false);
         }
         if user.user.email.as_deref() == Some(link.email.as_str()) && !user.user.email_verified {
-            // Whoever has the link reads the mail.
+            // Possession of the link proves control of the mailbox.
             self.core().change_user(&realm, &user.user.id, |user| user.email_verified = true).await?;
         }
         self.tab.link = Some(FollowedLink { taken: true, ..link });
@@ -209,7 +210,7 @@ impl Journey {
     }
 }
 
-/// The invitation that a request names, if it can be accepted now.
+/// Returns the invitation that a request names, if it can be accepted now.
 async fn invited(login: &Login, browser: &Browser, request: &LoginRequest) -> Result<Option<Invited>, Error> {
     let Some(id) = &request.invitation else { return Ok(None) };
     let core = &login.parts().core;
@@ -217,7 +218,7 @@ async fn invited(login: &Login, browser: &Browser, request: &LoginRequest) -> Re
     Ok(Box::pin(Invited::find(core, &browser.realm, id, now)).await?.ok())
 }
 
-/// Whether a tab's proofs still count: the user is there, and no credential of his has changed.
+/// Whether an authentication session is still valid: the user exists and their credentials are unchanged.
 async fn is_still_good(
     core: &Core,
     browser: &Browser,
@@ -226,7 +227,7 @@ async fn is_still_good(
 ) -> Result<bool, Error> {
     let Some(user) = user else { return Ok(false) };
     let credentials = core.credential_summaries(&browser.realm.realm.id, &user.user.id).await?;
-    // Whoever confirmed the address elsewhere owns the account, and need not be the one who registered it.
+    // The person who verified the email address elsewhere owns the account, and may not be the one who registered it.
     let awaits_verification = tab.owed.iter().any(|owed| owed == Action::VerifyEmail.alias());
     if tab.door == Door::Registration && awaits_verification && user.user.email_verified {
         return Ok(false);
@@ -234,7 +235,7 @@ async fn is_still_good(
     Ok(tab.credentials.is_empty() || tab.credentials == fingerprint(&credentials))
 }
 
-/// A short digest of a user's credentials as they stand.
+/// Returns a short digest of a user's current credentials.
 pub(crate) fn fingerprint(credentials: &[CredentialSummary]) -> Vec<u8> {
     let text: String = credentials
         .iter()

@@ -1,9 +1,8 @@
-//! Takes a browser from anonymous to authenticated, whoever asked.
+//! Authenticates a user in a browser on behalf of a protocol.
 //!
-//! A protocol calls [`Login::begin`] with what a client wants; the answer is a page or the way back to the
-//! client. Every later request finds its login in progress in sealed parts that the browser carries
-//! ([`auth_session`]), changes what is proven, and asks [`flow::next`] what follows. This room knows no OAuth:
-//! [`protocol`] is the seam.
+//! A protocol calls [`Login::begin`] with a client's request and gets a page or a redirect to the client. Each later
+//! request restores the login from sealed state that the browser carries ([`auth_session`]), updates its progress and
+//! calls [`flow::next`]. This crate contains no OAuth logic; [`protocol`] is the interface to it.
 
 mod action_link;
 mod actions;

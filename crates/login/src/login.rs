@@ -1,4 +1,4 @@
-//! The handle of this room: what a protocol calls, and what the router serves.
+//! The entry point of this crate, used by protocols and by the router.
 
 use std::{fmt, sync::Arc};
 
@@ -10,19 +10,19 @@ use crate::{
     protocol::{Browser, Protocol, Protocols},
 };
 
-/// The browser's random cookie, to which everything of a login in progress is bound.
+/// The browser's random cookie, to which all state of a login in progress is bound.
 pub(crate) const BROWSER: Cookie =
     Cookie { name: "keyraft-browser", scripts: false, same_site: SameSite::None, keycloak: false };
 
-/// What a tab has proven.
+/// The cookie of a tab's authentication session.
 pub(crate) const TAB: Cookie =
     Cookie { name: "keyraft-login", scripts: false, same_site: SameSite::None, keycloak: false };
 
-/// Login: one for the whole server, cheap to clone.
+/// The login service: one per server, and cheap to clone.
 #[derive(Clone)]
 pub struct Login(Arc<Parts>);
 
-/// What every step of a login needs.
+/// The dependencies of every login step.
 pub(crate) struct Parts {
     pub(crate) core: Core,
     pub(crate) protocols: Protocols,

@@ -1,4 +1,4 @@
-//! Mail of a login: the links that it sends, and sending them now or after the answer.
+//! Builds a login's action links and sends its emails, before or after the response.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use keyraft_web::{
 
 use crate::{journey::Journey, view};
 
-/// The address of a link for this login, and how long it works.
+/// Returns the URL of an action link for this login, and its lifespan.
 pub(crate) async fn link(
     journey: &Journey,
     purpose: Purpose,
@@ -36,7 +36,7 @@ fn token(journey: &Journey, purpose: Purpose, user: &UserRecord) -> (ActionToken
     (token, lifespan)
 }
 
-/// The address of a link with what continues this login.
+/// Returns the URL of an action link, with the parameters that continue this login.
 pub(crate) async fn address(
     journey: &Journey,
     token: &ActionToken,
@@ -50,7 +50,7 @@ fn with_key(url: &str, key: &str) -> String {
     url.replacen('?', &format!("?key={}&", query_value(key)), 1)
 }
 
-/// Sends a letter now.
+/// Sends an email and waits for the result.
 pub(crate) async fn send(
     journey: &Journey,
     kind: EventType,
@@ -90,7 +90,7 @@ pub(crate) fn send_reset_later(journey: &Journey, user: &UserRecord, to: String,
             Err(error) => Err(error.to_string()),
         };
         if let Err(error) = &sent {
-            tracing::warn!(%error, realm = realm.realm.realm, "a mail was not sent");
+            tracing::warn!(%error, realm = realm.realm.realm, "failed to send email");
         }
         core.events.emit(if sent.is_ok() { &sent_event } else { &failed_event });
     });

@@ -1,9 +1,9 @@
-//! What each page of a login says and asks.
+//! The templates of the login pages and their data.
 //!
-//! A page is a struct that a handler fills and a template in `web/templates/login/`. Pages decide nothing:
-//! which one is shown, whether a link is allowed and what went wrong comes from the flow. Names and ids of
-//! forms, fields and buttons are Keycloak's, because scripts and test suites post these forms. Every page works
-//! without script, fits 2.5 KB and says "Error:" in its title when something went wrong.
+//! A page is a struct that a handler fills, and a template in `web/templates/login/`. Pages contain no logic: the flow
+//! decides which page, links and errors appear. Names and ids of forms, fields and buttons are Keycloak's, because
+//! scripts and test suites post these forms. Every page works without JavaScript, fits in 2.5 KB and has "Error:" in
+//! its title after an error.
 
 mod code;
 mod configure_totp;

@@ -1,8 +1,7 @@
-//! The seam between login and whoever asked for it.
+//! The interface between the login and the protocol that requested it.
 //!
-//! Login knows a client, its name and that someone waits for an answer; it knows no OAuth and no SAML. A
-//! protocol gives it a [`LoginRequest`], and answers for it through [`Protocol`]: what to start at the
-//! client once the person is known, and how to carry the outcome back.
+//! The login depends on neither OAuth nor SAML. A protocol passes it a [`LoginRequest`] and implements [`Protocol`],
+//! which determines the grant for an authenticated user and the response to the client.
 
 use std::sync::Arc;
 
@@ -17,84 +16,84 @@ use keyraft_model::{Client, InvitationId, ScopeId, UnixMs};
 use keyraft_web::{CookieJar, RequestOrigin, extract::Locales};
 use serde::{Deserialize, Serialize};
 
-/// What a client asks of a login. Travels sealed in `client_data`, so that a form that is too old can always
-/// start the same client's request again.
+/// A client's login request. It travels sealed in `client_data`, so that an expired form can always restart the same
+/// request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "parameters of the protocol, each independent")]
 pub struct LoginRequest {
     /// The client's RFC 6749 `client_id`.
     pub client_id: String,
-    /// `prompt=none`: answer without asking the person anything.
+    /// `prompt=none`: respond without any user interaction.
     pub silent: bool,
-    /// `prompt=login`: ask for a fresh proof even of someone who is signed in.
+    /// `prompt=login`: authenticate again even if the user is signed in.
     pub force_login: bool,
     /// `prompt=consent`: ask for consent again.
     pub force_consent: bool,
-    /// Whether the person is asked for consent whatever the client's settings say: he did not come from it.
+    /// Whether consent is required regardless of the client's settings, because the user did not come from the client.
     pub demands_consent: bool,
-    /// `max_age` in seconds: how old a proof may be.
+    /// `max_age`: the maximum authentication age in seconds.
     pub max_age_secs: Option<i64>,
-    /// `login_hint`: fills in the user name.
+    /// `login_hint`: prefills the username.
     pub login_hint: Option<String>,
-    /// The level of authentication that is asked for.
+    /// The requested level of authentication.
     pub level: Option<i64>,
-    /// Whether nobody may come back who has not reached it (an essential `acr` claim).
+    /// Whether the login must fail below that level (an essential `acr` claim).
     pub demands_level: bool,
     /// `ui_locales`, space-separated.
     pub ui_locales: Option<String>,
-    /// `kc_action`: an action the application wants done.
+    /// `kc_action`: an application-initiated action.
     pub action: Option<String>,
     /// The subject that `id_token_hint` names.
     pub subject: Option<String>,
-    /// Client scopes that were asked for, defaults included; what consent is about.
+    /// The requested client scopes, including default scopes, for consent.
     pub scopes: Vec<ScopeId>,
-    /// The protocol's own state, which login passes on unread.
+    /// The protocol's own state, which is opaque to the login.
     pub continuation: Vec<u8>,
-    /// The invitation that whoever makes an account accepts with it.
+    /// The invitation that a registration accepts.
     pub invitation: Option<InvitationId>,
-    /// `kc_idp_hint`, even if it is empty. Sealed behind the other fields, where nodes of format 1 ignore it.
+    /// `kc_idp_hint`, even if it is empty. Sealed after the other fields, where nodes of format 1 ignore it.
     #[serde(skip)]
     pub idp_hint: Option<String>,
 }
 
-/// The surroundings of one request of a browser.
+/// The context of a browser's request.
 #[derive(Clone, Debug)]
 pub struct Browser {
-    /// The realm it came to.
+    /// The realm.
     pub realm: Arc<RealmView>,
-    /// The client it came for.
+    /// The client.
     pub client: Arc<ClientView>,
-    /// Its cookies.
+    /// The cookies.
     pub cookies: CookieJar,
-    /// Its address, and the realm's base URL as this browser sees it.
+    /// The client IP address, and the realm's base URL as this browser sees it.
     pub origin: RequestOrigin,
-    /// Languages that it asks for.
+    /// The requested languages.
     pub locales: Locales,
 }
 
-/// A login that is about to finish: who, and what he proved.
+/// The result of a successful login, before its session is started.
 #[derive(Clone, Debug)]
 pub struct Finished {
-    /// Who signed in.
+    /// The authenticated user.
     pub user: Arc<UserRecord>,
-    /// When he last proved it.
+    /// The time of the last authentication.
     pub auth_time: UnixMs,
-    /// Whether he proved it in this login, not by a session that was there.
+    /// Whether the user authenticated in this login, rather than by single sign-on.
     pub is_fresh: bool,
-    /// The level of authentication that was reached; none where the flow knows no levels.
+    /// The level of authentication; `None` if the flow has no levels.
     pub level: Option<i64>,
-    /// How an action that the application asked for ended (`kc_action_status`).
+    /// The outcome of an application-initiated action (`kc_action_status`).
     pub action_status: Option<&'static str>,
 }
 
-/// What a protocol wants started: its part of the one command that also starts the session.
+/// The protocol's part of the command that starts the session.
 #[derive(Clone, Debug)]
 pub struct Grant {
-    /// The client's part of the session.
+    /// The client session.
     pub client: NewClientSession,
-    /// The code, when one is issued.
+    /// The authorization code, if one is issued.
     pub code: Option<NewCode>,
-    /// The code's secret part, which only the answer to the browser may carry; handed back unread.
+    /// The code's secret part, which only the response to the browser may contain. It is opaque to the login.
     pub secret: String,
     /// Notes of the user session.
     pub notes: Notes,
@@ -102,35 +101,35 @@ pub struct Grant {
     pub device: Option<Hash>,
 }
 
-/// Details of an event, by name.
+/// The details of an event, by name.
 pub type Told = Vec<(&'static str, String)>;
 
-/// Why a login gives up, as far as the client is told.
+/// The reason for ending a login without a result, as reported to the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refused {
-    /// `prompt=none` and somebody would have to sign in.
+    /// `prompt=none`, but the user would have to sign in.
     LoginRequired,
-    /// `prompt=none` and the person would have to do something else.
+    /// `prompt=none`, but another interaction is needed.
     InteractionRequired,
-    /// The person said no.
+    /// The user denied the request.
     AccessDenied,
-    /// The person does not accept the terms.
+    /// The user declined the terms.
     TermsDeclined,
-    /// The login was finished or given up before: this form is of the past.
+    /// The login has already finished or was abandoned, so the form is stale.
     Expired,
-    /// The client may not have what it asked for any more.
+    /// The client is no longer allowed to make this request.
     NotAllowed,
 }
 
-/// A protocol that sends people to sign in.
+/// A protocol that uses the login to authenticate users.
 pub trait Protocol: Send + Sync {
     /// The value of `protocol` in the settings of its clients.
     fn id(&self) -> &'static str;
 
-    /// What to start once the person is known. `sid` is the session that will hold it.
+    /// Returns the grant for an authenticated user. `sid` is the session that will hold it.
     ///
     /// # Errors
-    /// Why the protocol cannot go on.
+    /// The reason why the protocol cannot continue.
     fn grant(
         &self,
         browser: &Browser,
@@ -143,20 +142,20 @@ pub trait Protocol: Send + Sync {
     /// client's override and the realm's binding.
     fn browser_flow(&self, request: &LoginRequest) -> Option<String>;
 
-    /// The request of a browser that came to this client by a mailed link, or for a forgotten password, and that the
-    /// client did not send: its outcome goes to `page`, else to the person's own account pages.
+    /// Builds the request for a login that the client did not start, such as from an emailed link or a password reset.
+    /// It ends at `page`, or else at the account pages.
     fn unasked(&self, browser: &Browser, page: Option<&str>) -> LoginRequest;
 
-    /// The lowest level of authentication that the browser's client accepts.
+    /// Returns the lowest level of authentication that the browser's client accepts.
     fn minimum_level(&self, browser: &Browser) -> Option<i64>;
 
-    /// The aliases of the organizations that the request names.
+    /// Returns the aliases of the organizations that the request names.
     fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String>;
 
-    /// What the events of a login say of the client's request.
+    /// Returns the details of the client's request for login events.
     fn told(&self, request: &LoginRequest) -> Told;
 
-    /// The answer that carries the outcome back to the client, and what the login's event says of it.
+    /// Returns the response that delivers the result to the client, and additional details for the login event.
     fn respond<'a>(
         &'a self,
         browser: &'a Browser,
@@ -174,7 +173,7 @@ pub trait Protocol: Send + Sync {
         now: UnixMs,
     ) -> BoxFuture<'a, Result<(), Error>>;
 
-    /// The answer that tells the client why there is no outcome.
+    /// Returns the response that reports an aborted login to the client.
     fn refuse<'a>(
         &'a self,
         browser: &'a Browser,
@@ -219,16 +218,16 @@ impl std::fmt::Debug for Protocols {
     }
 }
 
-/// What was started.
+/// The result of starting a session with a grant.
 #[derive(Clone, Copy, Debug)]
 pub struct Granted<'a> {
-    /// The session as it stands.
+    /// The current session.
     pub session: &'a UserSession,
-    /// The code's secret part, as [`Grant::secret`] gave it.
+    /// The code's secret part, from [`Grant::secret`].
     pub secret: &'a str,
-    /// The log's clock.
+    /// The current time by the cluster's clock.
     pub now: UnixMs,
-    /// Whether [`Grant::device`] was still waiting, and is let in.
+    /// Whether [`Grant::device`] was still waiting and is now approved.
     pub has_device: bool,
 }
 

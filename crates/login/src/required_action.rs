@@ -1,4 +1,4 @@
-//! `/login-actions/required-action`: the page of an action that is due, and its form.
+//! `/login-actions/required-action`: shows and handles the form of the due action.
 
 use axum::response::Response;
 use http::StatusCode;
@@ -15,13 +15,13 @@ use crate::{
     view::{self, Notice},
 };
 
-/// `GET`: the page of the action that is due.
+/// `GET`: shows the due action.
 pub(crate) async fn show(mut arrived: Arrived) -> Response {
     let page = page(&mut arrived.journey).await;
     arrived.answer(page).await
 }
 
-/// What is due may have changed since the address was made; the page is always of what is due now.
+/// Shows the action that is due now, which may have changed since the URL was built.
 async fn page(journey: &mut Journey) -> Result<Option<Response>, Error> {
     if is_late(journey) {
         return begin_anew(journey).await;
@@ -41,13 +41,17 @@ async fn page(journey: &mut Journey) -> Result<Option<Response>, Error> {
     }
 }
 
-/// `POST`: the form of the action that is due.
+/// `POST`: handles the form of the due action.
 pub(crate) async fn submit(Submitted { mut arrived, form }: Submitted) -> Response {
-    let taken = take(&mut arrived.journey, &arrived.query, &form).await;
+    let taken = handle_form(&mut arrived.journey, &arrived.query, &form).await;
     arrived.answer(taken).await
 }
 
-async fn take(journey: &mut Journey, query: &Fields, form: &Fields) -> Result<Option<Response>, Error> {
+async fn handle_form(
+    journey: &mut Journey,
+    query: &Fields,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
     if is_late(journey) {
         return begin_anew(journey).await;
     }
@@ -68,7 +72,8 @@ async fn take(journey: &mut Journey, query: &Fields, form: &Fields) -> Result<Op
     }
 }
 
-/// Whether the page stood open for longer than `accessCodeLifespanUserAction`: somebody else may sit before it by now.
+/// Whether the page was open for longer than `accessCodeLifespanUserAction`, so that someone else may be at the
+/// browser.
 pub(crate) fn is_late(journey: &Journey) -> bool {
     let lifespan = DurationMs::from_secs(journey.browser.realm.realm.access_code_lifespan_user_action.max(1));
     journey.tab.shown.is_some_and(|shown| journey.now.since(shown) > lifespan)

@@ -5,7 +5,7 @@ use http::StatusCode;
 
 use crate::{arrival::Arrival, auth_session::Door, authenticate, extract::Submitted, login::Login, view};
 
-/// `GET`: the page that asks who it is. Somebody who comes without a login in progress begins one.
+/// `GET`: prompts for the username, starting a login if none is in progress.
 pub(crate) async fn show(State(login): State<Login>, arrival: Arrival) -> Response {
     match arrival.asked(&login).await {
         Ok(Some((client, request))) => {

@@ -1,4 +1,4 @@
-//! The endpoints of this room.
+//! The routes of the login endpoints.
 
 use axum::{
     Router,
@@ -14,7 +14,7 @@ use crate::{
     required_action, reset_credentials, view,
 };
 
-/// The routes below `/realms/{realm}/login-actions`.
+/// Returns the routes below `/realms/{realm}/login-actions`.
 pub fn router(login: Login) -> Router {
     let routes: [(&str, MethodRouter<Login>); 7] = [
         ("authenticate", get(authenticate::show).post(authenticate::submit)),
@@ -31,7 +31,7 @@ pub fn router(login: Login) -> Router {
     router.method_not_allowed_fallback(wrong_method).with_state(login)
 }
 
-/// `OPTIONS`: what the whole of it takes, as Keycloak says it.
+/// `OPTIONS`: lists the methods of all login endpoints together, as Keycloak does.
 async fn allowed(_: Arrival) -> Response {
     let headers = [
         (header::ALLOW, HeaderValue::from_static("HEAD, POST, GET, OPTIONS")),
@@ -40,7 +40,7 @@ async fn allowed(_: Arrival) -> Response {
     (StatusCode::OK, headers).into_response()
 }
 
-/// A page that is only sent, or a form that is only shown, is not there for the other.
+/// Responds with 404 to a `GET` of a `POST`-only endpoint and vice versa.
 async fn wrong_method(_: Arrival, method: Method, headers: HeaderMap) -> Response {
     let is_page = [Method::GET, Method::HEAD, Method::POST].contains(&method);
     let mut response = if is_page {
@@ -52,7 +52,7 @@ async fn wrong_method(_: Arrival, method: Method, headers: HeaderMap) -> Respons
     response
 }
 
-/// Starts the same client's request again, in a new tab and with nothing proven.
+/// Restarts the client's request in a new tab, without any progress.
 async fn restart(State(login): State<Login>, arrival: Arrival) -> Response {
     match arrival.asked(&login).await {
         Ok(Some((client, request))) => Journey::restart(login, arrival.browser(client), request).await,

@@ -1,4 +1,5 @@
-//! A device that one client's flow asks for is not changed by way of another client that asks for a password alone.
+//! Prevents changing an OTP device that one client's flow requires through another client that requires only a
+//! password.
 
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{Core, Error, RealmView, client_policies};
@@ -6,10 +7,10 @@ use keyraft_model::{Flow, UnixMs, credential_type};
 
 use crate::flow::{Flows, Progress, levels};
 
-/// The note of a session in which a one-time code was given: a flow without levels leaves no other trace of that.
+/// The note of a session in which an OTP was verified. A flow without levels leaves no other record of that.
 const NOTE: &str = "otp-given";
 
-/// What a session notes of a login that came so far.
+/// Returns the session note for a login with this progress.
 pub fn note(progress: &Progress) -> Option<(String, String)> {
     progress
         .proven
@@ -18,12 +19,12 @@ pub fn note(progress: &Progress) -> Option<(String, String)> {
         .then(|| (NOTE.to_owned(), "true".to_owned()))
 }
 
-/// Notes that a code was given to set a device up: who holds one could give the next too.
+/// Notes that an OTP was verified while setting up a device, which proves possession just as a login does.
 pub(crate) async fn note_set_up(core: &Core, session: &UserSession) -> Result<(), Error> {
     core.sessions.note(session, NOTE.to_owned(), "true".to_owned()).await
 }
 
-/// Whether a flow in use takes codes for a level, and the session has neither that level nor given a code.
+/// Whether a flow in use requires an OTP for a level, and the session has neither that level nor a verified OTP.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

@@ -1,4 +1,4 @@
-//! From a journey to a page: fills the page structs, decides nothing.
+//! Fills the page structs from an [`AuthContext`], without making any decisions.
 
 mod errors;
 mod links;
@@ -23,42 +23,42 @@ pub(crate) use self::{
     links::{Confirmation, account_updated, confirm_link, email_verified},
     steps::{StepForm, name_of, name_to_fill, remember, select_authenticator, step},
 };
-/// What a page says first.
+/// The message at the top of a page.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Notice {
-    /// Nothing.
+    /// No message.
     None,
-    /// The form that was sent was too old.
+    /// The submitted form has expired.
     Expired,
-    /// User name and password do not match; never which of them.
+    /// The username or the password is wrong; the page never says which.
     WrongUserOrPassword,
-    /// No user name was typed.
+    /// No username was entered.
     WrongUser,
     /// The password is wrong.
     WrongPassword,
-    /// The code is wrong.
+    /// The OTP is wrong.
     WrongCode,
-    /// The account is disabled; only said to who knows its password.
+    /// The account is disabled. Shown only after a correct password.
     Disabled,
-    /// An action that is due: why.
+    /// The reason why an action is due.
     Due,
-    /// A field is wrong: its name, the message key, arguments.
+    /// An invalid field: its name, the message key and its arguments.
     Field(&'static str, String, Vec<String>),
-    /// A profile as it was typed, and what is wrong with it.
+    /// A submitted profile and its validation errors.
     Profile(MultiAttributes, Vec<Fault>),
-    /// No user name or address was typed.
+    /// No username or email address was entered.
     NoUsername,
-    /// A mail is on its way, if there is somebody to send it to.
+    /// An email was sent, provided that the user exists.
     MailSent,
     /// A reset or registration is finished, and the client needs a higher level of authentication.
     SignInToContinue,
-    /// The link that was followed is too old.
+    /// The action link has expired.
     LinkExpired,
-    /// That many seconds have to pass first.
+    /// The user must wait this many seconds.
     Wait(i64),
 }
 
-/// The texts for this browser.
+/// Returns the messages in this browser's language.
 pub(crate) fn messages(browser: &Browser, ui_locales: Option<&str>) -> Messages {
     let mut wishes = browser.locales.clone();
     wishes.client = wishes.client.or_else(|| ui_locales.map(str::to_owned));
@@ -69,7 +69,7 @@ pub(crate) fn texts(journey: &Journey) -> Messages {
     messages(&journey.browser, journey.request.ui_locales.as_deref())
 }
 
-/// The texts of a mail to a user: in the language of his profile, else as this browser wants it.
+/// Returns the messages for an email: in the user's locale, or else in this browser's language.
 pub(crate) fn texts_for(journey: &Journey, user: &UserRecord) -> Messages {
     let mut wishes = journey.browser.locales.clone();
     wishes.user = user.user.attribute(user_attribute::LOCALE).map(str::to_owned);
@@ -85,14 +85,15 @@ pub(crate) fn frame<'a>(journey: &'a Journey, t: &'a Messages, client: &'a str) 
     let realm = &journey.browser.realm.realm;
     let frame = Frame::new(t, realm.title(), &journey.browser.origin.root).to(Some(client));
     let languages = RealmLocales::of(realm).supported;
-    // Where there is no choice there is no link, and nothing to seal for it.
+    // With a single language there are no language links to seal.
     if languages.len() < 2 {
         return frame;
     }
     frame.in_languages(&languages, &journey.url(journey.endpoint(), None, false))
 }
 
-/// What a built-in scope tells of this person. It is known by its text: who has changed what it gives has changed that too.
+/// Returns the user data that a built-in scope discloses. The scope is recognized by its consent text, which would
+/// change along with its claims.
 fn handed_over(text: &str, user: &keyraft_model::User, t: &Messages) -> Option<String> {
     match text {
         "${profileScopeConsentText}" => Some(
@@ -106,7 +107,7 @@ fn handed_over(text: &str, user: &keyraft_model::User, t: &Messages) -> Option<S
     }
 }
 
-/// The page that asks what an application may do.
+/// Renders the consent page.
 pub(crate) fn consent(journey: &Journey, user: &UserRecord, scopes: Vec<Asked<'_>>) -> Response {
     let t = texts(journey);
     let client = client_name(&journey.browser, &t);

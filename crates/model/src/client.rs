@@ -1,4 +1,4 @@
-//! A client: an application that asks for tokens.
+//! A client: an application that requests tokens.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -7,8 +7,8 @@ use crate::{Attributes, ClientUuid, Rest, ScopeId, Secrets, client_attribute};
 
 /// An application, as Keycloak's `ClientRepresentation`.
 ///
-/// Two members differ from the wire: `default_client_scopes` and `optional_client_scopes` hold the *ids* of
-/// client scopes here, so that renaming a scope touches no client; representations carry names.
+/// Two fields differ from the representation: `default_client_scopes` and `optional_client_scopes` hold the *ids* of
+/// client scopes instead of their names, so that renaming a scope changes no client.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(
@@ -63,7 +63,7 @@ pub struct Client {
     pub protocol_mappers: Vec<ProtocolMapper>,
     pub default_client_scopes: Vec<ScopeId>,
     pub optional_client_scopes: Vec<ScopeId>,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }
@@ -77,7 +77,7 @@ impl Client {
         self.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty())
     }
 
-    /// Whether the attribute of that name says `true`.
+    /// Whether the attribute of that name is `true`.
     pub fn is_attribute(&self, name: &str) -> bool {
         self.attribute(name).is_some_and(|text| text.eq_ignore_ascii_case("true"))
     }
@@ -92,24 +92,24 @@ impl Client {
         name == client_attribute::SECRET_ROTATED || name.ends_with(".private.key")
     }
 
-    /// Whether it speaks OpenID Connect; a client without a `protocol` does.
+    /// Whether its protocol is OpenID Connect, which is the default.
     pub fn is_openid_connect(&self) -> bool {
         self.protocol.as_deref().is_none_or(|protocol| protocol == "openid-connect")
     }
 
-    /// Whether it proves who it is: neither public nor bearer-only.
+    /// Whether it is confidential: neither public nor bearer-only.
     pub fn is_confidential(&self) -> bool {
         !self.public_client && !self.bearer_only
     }
 
-    /// What people call it: its name, else its `client_id`.
+    /// Returns its display name: its name, or else its `client_id`.
     pub fn title(&self) -> &str {
         self.name.as_deref().filter(|name| !name.trim().is_empty()).unwrap_or(&self.client_id)
     }
 
     /// The hosts of the registered cluster nodes.
     pub fn registered_nodes(&self) -> impl Iterator<Item = &str> {
-        let nodes = self.rest.get(Self::REGISTERED_NODES).and_then(Value::as_object);
+        let nodes = self.extra.get(Self::REGISTERED_NODES).and_then(Value::as_object);
         nodes.into_iter().flatten().map(|(host, _)| host.as_str())
     }
 
@@ -123,7 +123,7 @@ impl Client {
 
     /// Removes a cluster node. The field is removed with the last one.
     pub fn unregister_node(&mut self, host: &str) {
-        if let Some(nodes) = self.rest.get_mut(Self::REGISTERED_NODES).and_then(Value::as_object_mut) {
+        if let Some(nodes) = self.extra.get_mut(Self::REGISTERED_NODES).and_then(Value::as_object_mut) {
             nodes.shift_remove(host);
             if nodes.is_empty() {
                 self.rest.shift_remove(Self::REGISTERED_NODES);
@@ -148,7 +148,7 @@ impl Secrets for Client {
     }
 }
 
-/// Puts a claim into tokens, as Keycloak's `ProtocolMapperRepresentation`.
+/// A protocol mapper, which adds a claim to tokens, as Keycloak's `ProtocolMapperRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's ProtocolMapperRepresentation members by name")]
@@ -161,7 +161,7 @@ pub struct ProtocolMapper {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub consent_text: Option<String>,
     pub config: Attributes,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }
@@ -172,7 +172,7 @@ impl ProtocolMapper {
         self.config.get(name).map(String::as_str).filter(|text| !text.is_empty())
     }
 
-    /// Whether the configuration value of that name says `true`.
+    /// Whether the configuration value of that name is `true`.
     pub fn is_config(&self, name: &str) -> bool {
         self.config(name).is_some_and(|text| text.eq_ignore_ascii_case("true"))
     }

@@ -132,7 +132,7 @@ impl Realm {
 
     /// The object that holds a list, exactly as it is stored: for hashing it, and for showing it even if it does not parse.
     pub fn stored_policy_list(&self, list: PolicyList) -> Option<&Value> {
-        self.rest.get(list.field())
+        self.extra.get(list.field())
     }
 
     fn set_policy_list<T: Serialize>(&mut self, list: PolicyList, entries: &[T]) {

@@ -18,10 +18,10 @@ pub struct ClientScope {
     pub attributes: Attributes,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub protocol_mappers: Vec<ProtocolMapper>,
-    /// Roles that a token may carry only with this scope (scope mappings); not a member on the wire.
+    /// Its scope mappings: roles that a token may carry only with this scope. Not a field of the representation.
     #[serde(rename = "_scopeMappings", skip_serializing_if = "Vec::is_empty")]
     pub scope_mappings: Vec<RoleId>,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }
@@ -32,12 +32,12 @@ impl ClientScope {
         self.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty())
     }
 
-    /// Whether its name stands in the `scope` of tokens (`include.in.token.scope`; default yes).
+    /// Whether its name appears in the `scope` of tokens (`include.in.token.scope`; default true).
     pub fn is_in_token_scope(&self) -> bool {
         self.attribute(scope_attribute::INCLUDE_IN_TOKEN_SCOPE).is_none_or(|text| text == "true")
     }
 
-    /// Whether the person is asked about it (`display.on.consent.screen`; default yes).
+    /// Whether it is shown on the consent screen (`display.on.consent.screen`; default true).
     pub fn is_on_consent_screen(&self) -> bool {
         self.attribute(scope_attribute::DISPLAY_ON_CONSENT_SCREEN).is_none_or(|text| text == "true")
     }

@@ -1,4 +1,4 @@
-//! Points and spans of time, in milliseconds, that do not convert into each other by accident.
+//! Millisecond timestamps and durations, as distinct types that cannot be mixed up.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct UnixMs(pub i64);
 
-/// A span of time in milliseconds; never negative by construction from the outside.
+/// A duration in milliseconds. Its constructors never produce a negative one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct DurationMs(pub i64);
@@ -20,18 +20,18 @@ impl UnixMs {
         self.0.div_euclid(1000)
     }
 
-    /// The point that `secs` seconds since the epoch name.
+    /// Converts seconds since the Unix epoch.
     pub const fn from_secs(secs: i64) -> Self {
         Self(secs.saturating_mul(1000))
     }
 
-    /// The point `span` later; the end of time instead of an overflow.
+    /// Adds `span`, saturating on overflow.
     #[must_use]
     pub const fn plus(self, span: DurationMs) -> Self {
         Self(self.0.saturating_add(span.0))
     }
 
-    /// The point `span` earlier.
+    /// Subtracts `span`, saturating on overflow.
     #[must_use]
     pub const fn minus(self, span: DurationMs) -> Self {
         Self(self.0.saturating_sub(span.0))
@@ -45,7 +45,7 @@ impl UnixMs {
 }
 
 impl DurationMs {
-    /// No time at all.
+    /// The zero duration.
     pub const ZERO: Self = Self(0);
 
     /// `secs` seconds; zero for a negative number.
@@ -58,7 +58,7 @@ impl DurationMs {
         self.0.div_euclid(1000)
     }
 
-    /// As the standard library's span.
+    /// Converts to a standard library duration.
     pub const fn to_std(self) -> Duration {
         Duration::from_millis(self.0.unsigned_abs())
     }

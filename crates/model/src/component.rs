@@ -18,7 +18,7 @@ pub struct Component {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sub_type: Option<String>,
     pub config: MultiAttributes,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }
@@ -29,7 +29,7 @@ pub const KEY_PROVIDER: &str = "org.keycloak.keys.KeyProvider";
 /// `providerType` of the declarative user profile.
 pub const USER_PROFILE_PROVIDER: &str = "org.keycloak.userprofile.UserProfileProvider";
 
-/// Configuration members that never leave the server unmasked.
+/// The configuration keys that never leave the server unmasked.
 const SECRET_MEMBERS: [&str; 8] = [
     "privateKey",
     "secret",
@@ -47,7 +47,7 @@ impl Component {
         self.config.get(name)?.first().map(String::as_str)
     }
 
-    /// Whether the configuration member of that name is a secret.
+    /// Whether that configuration key holds a secret.
     pub fn is_secret_member(name: &str) -> bool {
         SECRET_MEMBERS.contains(&name)
     }

@@ -1,19 +1,19 @@
-//! A consent: what a user allowed a client to ask for.
+//! A consent: the client scopes that a user has granted to a client.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{ClientUuid, ScopeId, UnixMs};
 
-/// What a user allowed one client. No row: ask again.
+/// A user's consent for one client. Without one, the user is prompted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Consent {
-    /// The client that asked.
+    /// The client.
     pub client: ClientUuid,
     /// The client scopes that were granted.
     pub scopes: Vec<ScopeId>,
-    /// When it was first given.
+    /// The time at which it was first granted.
     pub created: UnixMs,
-    /// When it was last widened.
+    /// The time at which scopes were last added.
     pub updated: UnixMs,
 }

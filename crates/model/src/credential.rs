@@ -8,27 +8,27 @@ use crate::{CredentialId, Rest, Secrets};
 
 /// A stored credential, as Keycloak's `CredentialRepresentation`.
 ///
-/// `secret_data` and `credential_data` are JSON texts of Keycloak's shapes, kept to the letter.
+/// `secret_data` and `credential_data` are JSON strings in Keycloak's format, stored verbatim.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Credential {
-    /// Its row.
+    /// Its id.
     pub id: CredentialId,
     /// `password`, `otp`, `webauthn`, …
     #[serde(rename = "type")]
     pub kind: String,
-    /// What the person calls it.
+    /// The name that the user gave it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user_label: Option<String>,
-    /// Unix milliseconds.
+    /// The creation time in Unix milliseconds.
     pub created_date: i64,
-    /// What must stay secret: hash and salt, seed, key.
+    /// The secret part: hash and salt, OTP secret or key.
     pub secret_data: String,
-    /// How to check it: algorithm, cost, counters.
+    /// The parameters for verification: algorithm, cost and counters.
     pub credential_data: String,
-    /// Lower comes first when a kind has several.
+    /// Its order among credentials of the same type; lower comes first.
     pub priority: i64,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }
@@ -45,7 +45,7 @@ pub struct CredentialSummary {
     /// The name that the user gave it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user_label: Option<String>,
-    /// Unix milliseconds.
+    /// The creation time in Unix milliseconds.
     pub created_date: i64,
 }
 

@@ -1,10 +1,10 @@
-//! Events: what happened to a user, in Keycloak's words.
+//! User events and admin events, in Keycloak's format.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Attributes, ClientUuid, RealmId, UnixMs, UserId};
 
-/// Something that happened at a door of a realm, as Keycloak's `EventRepresentation`.
+/// A user event, such as a login, as Keycloak's `EventRepresentation`.
 ///
 /// `kind` is the name of an [`EventType`](crate::EventType), and `error` is Keycloak's error code.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -28,7 +28,7 @@ pub struct Event {
     pub details: Attributes,
 }
 
-/// Something that an administrator changed, as Keycloak's `AdminEventRepresentation`.
+/// A change by an administrator, as Keycloak's `AdminEventRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's AdminEventRepresentation members by name")]
@@ -40,10 +40,10 @@ pub struct AdminEvent {
     /// `CREATE`, `UPDATE`, `DELETE` or `ACTION`.
     pub operation_type: String,
     pub resource_type: String,
-    /// Below the realm's address; none for the realm itself.
+    /// The path below the realm's admin URL; `None` for the realm itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resource_path: Option<String>,
-    /// What was sent, as JSON without its secrets, where the realm keeps details.
+    /// The request body as JSON without secrets, if the realm stores event details.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub representation: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -52,13 +52,13 @@ pub struct AdminEvent {
     pub details: Attributes,
 }
 
-/// Who made a change.
+/// The administrator who made a change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's AuthDetailsRepresentation members by name")]
 pub struct AuthDetails {
     pub realm_id: RealmId,
-    /// The row of the client that he asked through.
+    /// The id of the client that their token was issued to.
     pub client_id: ClientUuid,
     pub user_id: UserId,
     pub ip_address: String,

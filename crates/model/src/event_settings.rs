@@ -37,7 +37,7 @@ impl Realm {
         }
         EventSettings {
             events_enabled: self.events_enabled,
-            events_expiration: self.rest.get(EXPIRATION).and_then(Value::as_i64).filter(|secs| *secs != 0),
+            events_expiration: self.extra.get(EXPIRATION).and_then(Value::as_i64).filter(|secs| *secs != 0),
             events_listeners: &self.events_listeners,
             enabled_event_types,
             admin_events_enabled: self.is_on("adminEventsEnabled"),
@@ -47,10 +47,10 @@ impl Realm {
 
     /// Removes an expiration of zero, and repeated event types.
     pub fn normalize_event_settings(&mut self) {
-        if self.rest.get(EXPIRATION).and_then(Value::as_i64) == Some(0) {
+        if self.extra.get(EXPIRATION).and_then(Value::as_i64) == Some(0) {
             self.rest.shift_remove(EXPIRATION);
         }
-        if let Some(Value::Array(types)) = self.rest.get_mut(ENABLED_TYPES) {
+        if let Some(Value::Array(types)) = self.extra.get_mut(ENABLED_TYPES) {
             *types = std::mem::take(types).into_iter().collect::<IndexSet<_>>().into_iter().collect();
         }
     }

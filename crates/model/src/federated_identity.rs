@@ -46,7 +46,7 @@ impl FederatedIdentity {
 impl User {
     /// The user's federated identities, in stored order.
     pub fn federated_identities(&self) -> impl Iterator<Item = FederatedIdentity> {
-        let entries = self.rest.get(FederatedIdentity::FIELD).and_then(Value::as_array);
+        let entries = self.extra.get(FederatedIdentity::FIELD).and_then(Value::as_array);
         entries.into_iter().flatten().filter_map(FederatedIdentity::from_stored)
     }
 
@@ -60,7 +60,7 @@ impl User {
 
     /// Removes the federated identities of one identity provider.
     pub fn remove_federated_identity(&mut self, alias: &str) {
-        let Some(Value::Array(entries)) = self.rest.get_mut(FederatedIdentity::FIELD) else { return };
+        let Some(Value::Array(entries)) = self.extra.get_mut(FederatedIdentity::FIELD) else { return };
         entries.retain(|entry| entry["identityProvider"] != alias);
         if entries.is_empty() {
             self.rest.shift_remove(FederatedIdentity::FIELD);

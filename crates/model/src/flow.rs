@@ -1,4 +1,4 @@
-//! Authentication flows: trees of executions that a login walks.
+//! Authentication flows: trees of executions that a login runs.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,22 +8,22 @@ use crate::{Attributes, FlowId, Rest, Secrets};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Flow {
-    /// Its row.
+    /// Its id.
     pub id: FlowId,
     /// Unique in the realm; the realm's bindings name it.
     pub alias: String,
-    /// For people.
+    /// Its description.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     /// `basic-flow`, `client-flow` or `form-flow`.
     pub provider_id: String,
     /// Whether it can be bound; a sub-flow cannot.
     pub top_level: bool,
-    /// Whether it came with the realm and cannot be changed.
+    /// Whether it is built in and so cannot be changed.
     pub built_in: bool,
     /// Its executions, by rising priority.
     pub executions: Vec<Execution>,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }
@@ -32,7 +32,7 @@ pub struct Flow {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Execution {
-    /// Its row; the `execution` parameter of form actions.
+    /// Its id; the `execution` parameter of form actions.
     pub id: FlowId,
     /// The provider id of the authenticator; a form sub-flow has one too (`registration-page-form`).
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,21 +40,21 @@ pub struct Execution {
     /// The configuration that it runs with.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub config: Option<FlowId>,
-    /// The sub-flow that it stands for.
+    /// Its sub-flow, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub flow: Option<FlowId>,
-    /// How much the flow needs it.
+    /// Its requirement.
     pub requirement: Requirement,
     /// Lower runs first.
     pub priority: i64,
     /// Keycloak's `userSetupAllowed`, kept for exports.
     pub user_setup_allowed: bool,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }
 
-/// How much a flow needs an execution.
+/// The requirement of an execution.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Requirement {
@@ -73,19 +73,19 @@ pub enum Requirement {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AuthenticatorConfig {
-    /// Its row.
+    /// Its id.
     pub id: FlowId,
-    /// For people.
+    /// Its display name.
     pub alias: String,
-    /// What the authenticator reads.
+    /// The authenticator's settings.
     pub config: Attributes,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }
 
 impl AuthenticatorConfig {
-    /// Whether the configuration member of that name is a secret: the keys for reCAPTCHA are.
+    /// Whether that configuration key holds a secret, as the reCAPTCHA keys do.
     pub fn is_secret_member(name: &str) -> bool {
         matches!(name, "secret" | "secret.key" | "api.key")
     }

@@ -8,22 +8,22 @@ use crate::{GroupId, MultiAttributes, Rest, RoleId};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Group {
-    /// Its row.
+    /// Its id.
     pub id: GroupId,
     /// Unique among its siblings.
     pub name: String,
-    /// For people.
+    /// Its description.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// The group that it stands in; a top-level group without.
+    /// Its parent; `None` for a top-level group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parent: Option<GroupId>,
-    /// Free attributes, which mappers may put into its members' tokens.
+    /// Custom attributes, which mappers may put into its members' tokens.
     pub attributes: MultiAttributes,
     /// Roles that every member holds, realm and client roles alike.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<RoleId>,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }

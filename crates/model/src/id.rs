@@ -1,7 +1,7 @@
-//! Identifiers: text of 1 to 36 characters, random UUIDs where we make them.
+//! Identifiers: strings of 1 to 36 characters. Generated ones are random UUIDs.
 //!
-//! Nothing parses them: Keycloak keeps an id that an import or a caller gave, UUID or not. Each kind is a
-//! type of its own, so that a client's row can never be looked up by a user's id.
+//! They are never parsed, because Keycloak keeps any id that an import or a caller supplies. Each kind has its own
+//! type, so that a client cannot be looked up by a user's id.
 
 use std::{borrow::Borrow, fmt, sync::Arc};
 
@@ -76,46 +76,46 @@ macro_rules! id {
 }
 
 id! {
-    /// A realm's row; not its name.
+    /// A realm's id, which is not its name.
     RealmId
 }
 id! {
-    /// A client's row; its RFC 6749 `client_id` is a text of its own.
+    /// A client's internal id, which is not its RFC 6749 `client_id`.
     ClientUuid
 }
 id! {
-    /// A client scope's row.
+    /// A client scope's id.
     ScopeId
 }
 id! {
-    /// An organization's row.
+    /// An organization's id.
     OrganizationId
 }
 id! {
-    /// An invitation to an organization.
+    /// An organization invitation's id.
     InvitationId
 }
 id! {
-    /// A role's row, realm and client roles alike.
+    /// The id of a realm role or client role.
     RoleId
 }
 id! {
-    /// A group's row.
+    /// A group's id.
     GroupId
 }
 id! {
-    /// A user's row: the `sub` of his tokens.
+    /// A user's id: the `sub` of their tokens.
     UserId
 }
 id! {
-    /// A stored credential.
+    /// A credential's id.
     CredentialId
 }
 id! {
-    /// An authentication flow, an execution in it, or an authenticator's configuration.
+    /// The id of an authentication flow, an execution or an authenticator configuration.
     FlowId
 }
 id! {
-    /// A component: a key provider, a policy, a user profile.
+    /// The id of a component, such as a key provider, a policy or a user profile.
     ComponentId
 }

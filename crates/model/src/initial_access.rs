@@ -38,7 +38,7 @@ impl InitialAccess {
 impl Realm {
     /// The initial access tokens, oldest first. An entry that does not parse is omitted, and so authorizes nothing.
     pub fn initial_access_tokens(&self) -> Vec<InitialAccess> {
-        let stored = self.rest.get(FIELD).and_then(Value::as_array).into_iter().flatten();
+        let stored = self.extra.get(FIELD).and_then(Value::as_array).into_iter().flatten();
         stored.filter_map(|entry| InitialAccess::deserialize(entry).ok()).collect()
     }
 

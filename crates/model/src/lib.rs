@@ -1,9 +1,9 @@
-//! Says what realms, clients, users and sessions *are*: data and their own rules, no I/O.
+//! Defines realms, clients, users and sessions as data with their own rules, without I/O.
 //!
-//! Field names are Keycloak's, because administrators, exports and migration scripts speak them: each
-//! entity is read and written as the member of a Keycloak representation that it stands for. What this
-//! room does not know by name it keeps in `rest`, so that an export gives back what an import brought.
-//! It refuses to touch the clock, randomness, a database or the network.
+//! Field names are Keycloak's, because administrators, exports and migration scripts use them: each entity serializes
+//! as the corresponding part of a Keycloak representation. Unknown fields are kept in `extra`, so that an export
+//! returns what was imported. This crate does not use a clock, a database or the network, and uses randomness only for
+//! ids and hash seeds.
 
 pub mod action_id;
 pub mod admin_event;
@@ -69,15 +69,15 @@ pub use secrets::Secrets;
 pub use user::User;
 pub use webauthn_policy::{WebAuthnPolicy, WebAuthnPolicyKind};
 
-/// Members of a representation that no field names: kept as they came.
+/// A JSON object, such as a representation or an entity's unknown fields.
 pub type Rest = serde_json::Map<String, serde_json::Value>;
 
-/// How maps of ids and names are hashed: several of them are asked for each token. Seeded by chance, so that nobody can
-/// choose names that collide.
+/// The hasher for maps of ids and names. It is fast, because each token needs several lookups, and randomly seeded
+/// against hash flooding.
 pub type Hashing = foldhash::fast::RandomState;
 
-/// A Keycloak `attributes` or `config` map with one text per key.
+/// A Keycloak `attributes` or `config` map with one string per key.
 pub type Attributes = indexmap::IndexMap<String, String, Hashing>;
 
-/// A Keycloak `attributes` or component `config` map with several texts per key.
+/// A Keycloak `attributes` or component `config` map with several strings per key.
 pub type MultiAttributes = indexmap::IndexMap<String, Vec<String>, Hashing>;

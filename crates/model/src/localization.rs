@@ -13,7 +13,7 @@ impl Realm {
 
     /// The locales for which the realm has texts, sorted.
     pub fn localized_locales(&self) -> Vec<&str> {
-        let all = self.rest.get(Self::LOCALIZATION_TEXTS).and_then(Value::as_object);
+        let all = self.extra.get(Self::LOCALIZATION_TEXTS).and_then(Value::as_object);
         let mut locales: Vec<_> = all.into_iter().flat_map(Rest::keys).map(String::as_str).collect();
         locales.sort_unstable();
         locales
@@ -21,7 +21,7 @@ impl Realm {
 
     /// The realm's texts for a locale, by message key.
     pub fn localization_texts(&self, locale: &str) -> Option<Attributes> {
-        string_map(self.rest.get(Self::LOCALIZATION_TEXTS)?.get(locale)?)
+        string_map(self.extra.get(Self::LOCALIZATION_TEXTS)?.get(locale)?)
     }
 
     /// Replaces the realm's texts for a locale. `None` removes the locale.

@@ -1,76 +1,76 @@
-//! An organization: people of one company or team among the users of a realm.
+//! An organization: the users of one company or team within a realm.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{InvitationId, MultiAttributes, OrganizationId, Rest, UnixMs};
 
-/// An organization, as the members of Keycloak's `OrganizationRepresentation` that are its own.
+/// An organization, as Keycloak's `OrganizationRepresentation` without its related entities.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Organization {
-    /// Its row.
+    /// Its id.
     pub id: OrganizationId,
     /// Unique in the realm.
     pub name: String,
-    /// What it is called in scopes and tokens: unique in the realm, never changed.
+    /// Its name in scopes and tokens. It is unique in the realm and never changes.
     pub alias: String,
-    /// Whether its members act as such.
+    /// Whether it is enabled.
     pub enabled: bool,
-    /// For people.
+    /// Its description.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// Where its members are led after they have joined.
+    /// The URL that members are redirected to after joining.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub redirect_url: Option<String>,
-    /// Free attributes, which its members' tokens may carry.
+    /// Custom attributes, which its members' tokens may carry.
     pub attributes: MultiAttributes,
-    /// Domains of its members' e-mail addresses, by name; each belongs to one organization of the realm.
+    /// Its email domains, sorted by name. Each belongs to one organization of the realm.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub domains: Vec<Domain>,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }
 
-/// A domain of e-mail addresses.
+/// An email domain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Domain {
     /// In lower case.
     pub name: String,
-    /// Whether somebody has checked that it is the organization's.
+    /// Whether the organization's ownership of it has been verified.
     pub verified: bool,
 }
 
-/// That a user is a member of an organization.
+/// A user's membership in an organization.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
     /// The organization.
     pub id: OrganizationId,
-    /// Whether he is a user for its sake alone, and goes when he leaves it or it goes.
+    /// Whether the user is managed: their account is deleted when they leave the organization or it is deleted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub managed: bool,
 }
 
-/// That somebody is asked to become a member of an organization, and has not answered yet.
+/// A pending invitation to an organization.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Invitation {
-    /// Its row.
+    /// Its id.
     pub id: InvitationId,
     /// The organization.
     pub organization: OrganizationId,
-    /// The address that was asked, in lower case: the invitation is this one's alone.
+    /// The invited email address in lower case. The invitation is valid only for it.
     pub email: String,
-    /// What is known of the person's name.
+    /// The invitee's first name, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_name: Option<String>,
-    /// What is known of the person's name.
+    /// The invitee's last name, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_name: Option<String>,
-    /// When it was sent.
+    /// The time at which it was sent.
     pub sent: UnixMs,
-    /// When it is void.
+    /// The time at which it expires.
     pub expires: UnixMs,
 }
 

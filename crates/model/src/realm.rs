@@ -1,4 +1,4 @@
-//! A realm: its own users, clients, keys and policies, apart from every other realm.
+//! A realm: an isolated set of users, clients, keys and policies.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -8,10 +8,10 @@ use crate::{
     realm_attribute,
 };
 
-/// A realm's settings, as the members of Keycloak's `RealmRepresentation` that concern the realm itself.
+/// A realm's settings: the fields of Keycloak's `RealmRepresentation` that concern the realm itself.
 ///
-/// Lifespans and idle times are whole seconds on the wire; 0 means "not set: the wider limit holds".
-/// Clients, roles, groups, flows and the like are rows of their own and never stand in here.
+/// Lifespans and idle timeouts are whole seconds; 0 means unset, so that the more general limit applies. Clients,
+/// roles, groups, flows and the like are separate rows and never appear here.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(
@@ -92,7 +92,7 @@ pub struct Realm {
     pub supported_locales: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub default_locale: Option<String>,
-    /// Aliases of the flows that the realm binds to its doors.
+    /// The aliases of the realm's flow bindings.
     pub browser_flow: String,
     pub registration_flow: String,
     pub direct_grant_flow: String,
@@ -101,13 +101,13 @@ pub struct Realm {
     pub docker_authentication_flow: String,
     pub first_broker_login_flow: String,
     pub attributes: Attributes,
-    /// The role that every user holds; not a member on the wire, where `defaultRole` shows it whole.
+    /// The role that every user has. The representation shows the whole role as `defaultRole` instead.
     #[serde(rename = "_defaultRole")]
     pub default_role: RoleId,
     /// The groups that every new user joins.
     #[serde(rename = "_defaultGroups", skip_serializing_if = "Vec::is_empty")]
     pub default_groups: Vec<GroupId>,
-    /// In the realm `master`, the client whose roles are authority over this realm (`<realm>-realm`).
+    /// This realm's management client in `master` (`<realm>-realm`).
     #[serde(rename = "_masterAdminClient", skip_serializing_if = "ClientUuid::is_empty")]
     pub master_admin_client: ClientUuid,
     /// The remaining fields, in the order and form in which they arrived. Code reads them only through typed accessors,
@@ -117,7 +117,7 @@ pub struct Realm {
 }
 
 impl Realm {
-    /// The aliases of the flows that the realm is bound to, one for each of its doors; an empty one leads nowhere.
+    /// Returns the flow alias of each flow binding. An unbound one is empty.
     pub fn bound_flows(&self) -> [&str; 7] {
         [
             &self.browser_flow,
@@ -135,7 +135,7 @@ impl Realm {
         self.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty())
     }
 
-    /// The realm's own base URL (`frontendUrl`), which replaces the server's in everything that it makes.
+    /// Returns the realm's own base URL (`frontendUrl`), which replaces the server's in every URL of the realm.
     pub fn frontend_url(&self) -> Option<&str> {
         self.attribute(realm_attribute::FRONTEND_URL)
     }
@@ -147,7 +147,7 @@ impl Realm {
 
     /// Whether a field of `rest` is `true`.
     pub(crate) fn is_on(&self, field: &str) -> bool {
-        self.rest.get(field).and_then(Value::as_bool) == Some(true)
+        self.extra.get(field).and_then(Value::as_bool) == Some(true)
     }
 
     /// Turns off the use of an email address as login or username if users can share one.
@@ -157,7 +157,7 @@ impl Realm {
         }
     }
 
-    /// How long a user session may be idle.
+    /// Returns the idle timeout of a user session.
     pub fn session_idle(&self, remembered: bool) -> DurationMs {
         DurationMs::from_secs(either(
             remembered,
@@ -166,7 +166,7 @@ impl Realm {
         ))
     }
 
-    /// How long a user session may live, however much it is used.
+    /// Returns the maximum lifespan of a user session.
     pub fn session_max(&self, remembered: bool) -> DurationMs {
         DurationMs::from_secs(either(
             remembered,
@@ -175,14 +175,14 @@ impl Realm {
         ))
     }
 
-    /// How long an offline session may go unused.
+    /// Returns the idle timeout of an offline session.
     pub fn offline_session_idle(&self) -> DurationMs {
         DurationMs::from_secs(set_or(self.offline_session_idle_timeout, 30 * 86_400))
     }
 
-    /// What people call the realm: its display name, else its name.
+    /// Returns the realm's display name, or else its name.
     pub fn title(&self) -> &str {
-        // Programs expect that name of a fresh `master`; people are not to be told that this is another product.
+        // API clients expect this display name in a new `master`, but pages must not show another product's name.
         if self.realm == "master" && self.display_name.as_deref() == Some("Keycloak") {
             return "Keyraft";
         }
@@ -190,27 +190,27 @@ impl Realm {
     }
 }
 
-/// Seconds as they are set, or as Keycloak takes them where they are not.
+/// Returns the configured seconds, or Keycloak's default if they are unset.
 fn set_or(secs: i64, usual: i64) -> i64 {
     if secs > 0 { secs } else { usual }
 }
 
-/// Who asks to be remembered is not forgotten sooner.
+/// Selects a timeout. Remember-me never shortens it.
 fn either(remembered: bool, special: i64, normal: i64) -> i64 {
     if remembered { special.max(normal) } else { normal }
 }
 
-/// Members of a federated user's credential that are secrets.
+/// The secret fields of a federated user's credential.
 const CREDENTIAL_SECRETS: [&str; 3] = ["secretData", "value", "hashedSaltedValue"];
 
-/// The password for a directory, where old exports have it.
+/// The LDAP bind password in old exports.
 const DIRECTORY_SECRET: &str = "userFederationProviders.bindCredential";
 
 impl Realm {
-    /// Members of `smtpServer` that are secrets.
+    /// The secret fields of `smtpServer`.
     pub const SMTP_SECRETS: [&str; 2] = ["password", "authTokenClientSecret"];
 
-    /// The member of `rest` with what Keycloak knew of the users of directories, their credentials among it.
+    /// The key in `extra` with Keycloak's data about federated users, including their credentials.
     pub const FEDERATED_USERS: &str = "federatedUsers";
 }
 
@@ -221,22 +221,22 @@ impl Secrets for Realm {
                 visit(&format!("smtpServer.{name}"), secret);
             }
         }
-        // Identity providers are kept for exports: what is a secret there is one here.
-        for broker in items(self.rest.get_mut(IdentityProvider::LIST)) {
+        // Identity providers are stored in `extra`, and their secrets must be sealed too.
+        for broker in items(self.extra.get_mut(IdentityProvider::LIST)) {
             for name in IdentityProvider::SECRETS {
                 if let Some(Value::String(secret)) = broker.pointer_mut(&format!("/config/{name}")) {
                     visit(&format!("identityProviders.{name}"), secret);
                 }
             }
         }
-        for directory in items(self.rest.get_mut("userFederationProviders")) {
+        for directory in items(self.extra.get_mut("userFederationProviders")) {
             if let Some(Value::String(secret)) = directory.pointer_mut("/config/bindCredential") {
                 visit(DIRECTORY_SECRET, secret);
             }
         }
-        let federated = items(self.rest.get_mut(Self::FEDERATED_USERS));
+        let federated = items(self.extra.get_mut(Self::FEDERATED_USERS));
         for credential in federated.flat_map(|user| items(user.get_mut("credentials"))) {
-            // Files written by hand have an object where exports have its text, and only a text can be sealed.
+            // Hand-written files have an object where exports have a JSON string, and only strings can be sealed.
             if let Some(data) = credential.get_mut("secretData").filter(|data| data.is_object()) {
                 *data = Value::String(data.to_string());
             }

@@ -19,7 +19,7 @@ pub struct RequiredAction {
     pub default_action: bool,
     pub priority: i64,
     pub config: Attributes,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }

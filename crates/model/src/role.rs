@@ -1,4 +1,4 @@
-//! A role: a name for something its holder may do, of a realm or of one client.
+//! A role: a named permission of a realm or of one client.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,22 +8,22 @@ use crate::{ClientUuid, MultiAttributes, Rest, RoleId};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Role {
-    /// Its row.
+    /// Its id.
     pub id: RoleId,
     /// Unique in the realm, or in its client.
     pub name: String,
-    /// For people; `${…}` is a message key.
+    /// Its description; `${…}` is a message key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// The client that it belongs to; a realm role without.
+    /// The client that it belongs to; `None` for a realm role.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientUuid>,
-    /// Free attributes.
+    /// Custom attributes.
     pub attributes: MultiAttributes,
-    /// Roles that its holder holds as well, directly named ones only.
+    /// Its direct composites.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub composites: Vec<RoleId>,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }

@@ -5,20 +5,20 @@ use unicode_normalization::UnicodeNormalization;
 /// The languages into which pages and emails are translated.
 pub const LOCALES: [&str; 3] = ["en", "de", "ar"];
 
-/// Folds a user name or e-mail address as Keycloak stores it: lower case, nothing else.
+/// Folds a username or email address as Keycloak stores it: lower case, nothing else.
 pub fn lower(text: &str) -> String {
     text.to_lowercase()
 }
 
-/// Folds text for a search column: NFKC, then lower case. Never used to decide who someone is.
+/// Folds text for a search column: NFKC, then lower case. Never use it to identify a user.
 pub fn search_key(text: &str) -> String {
     text.nfkc().collect::<String>().to_lowercase()
 }
 
-/// `text LIKE pattern ESCAPE '!'`, as databases understand it: `%` stands for any text, `_` for one character.
+/// Evaluates SQL's `text LIKE pattern ESCAPE '!'`: `%` matches any string and `_` one character.
 pub fn is_like(text: &str, pattern: &str) -> bool {
     let (text, pattern): (Vec<char>, Vec<char>) = (text.chars().collect(), pattern.chars().collect());
-    // Where the last `%` stands, and how much of the text it has taken so far.
+    // The position of the last `%`, and how much of the text it has matched so far.
     let mut any: Option<(usize, usize)> = None;
     let (mut at, mut next) = (0, 0);
     while at < text.len() {
@@ -40,7 +40,7 @@ pub fn is_like(text: &str, pattern: &str) -> bool {
     pattern[next..].iter().all(|left| *left == '%')
 }
 
-/// Whether a name holds what an administrator searches for, case ignored and `%` and `_` as in [`is_like`].
+/// Whether a name contains a search term, ignoring case, with `%` and `_` as in [`is_like`].
 pub fn holds(name: &str, part: &str) -> bool {
     is_like(&lower(name), &format!("%{}%", lower(part).replace('!', "!!")))
 }

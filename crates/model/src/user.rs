@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClientUuid, Membership, MultiAttributes, OrganizationId, Rest, UserId};
 
-/// A user, as the members of Keycloak's `UserRepresentation` that are his own.
+/// A user, as Keycloak's `UserRepresentation` without its related entities.
 ///
-/// Credentials, roles, groups and consents are rows of their own.
+/// Credentials, roles, groups and consents are separate rows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's UserRepresentation members by name")]
@@ -35,16 +35,16 @@ pub struct User {
     pub service_account_client: Option<ClientUuid>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub federation_link: Option<String>,
-    /// Organizations that he is a member of; those that are gone count for nothing.
+    /// The user's organization memberships. Those of deleted organizations are ignored.
     #[serde(rename = "_organizations", skip_serializing_if = "Vec::is_empty")]
     pub organizations: Vec<Membership>,
-    /// What this release does not read but must give back.
+    /// Unknown fields, kept for export.
     #[serde(flatten)]
     pub rest: Rest,
 }
 
 impl User {
-    /// First and last name with a blank between, whichever are set.
+    /// Returns first and last name, whichever are set, separated by a space.
     pub fn full_name(&self) -> Option<String> {
         let names = [self.first_name.as_deref(), self.last_name.as_deref()];
         let joined =
@@ -52,7 +52,7 @@ impl User {
         (!joined.is_empty()).then_some(joined)
     }
 
-    /// How he is a member of an organization, if he is.
+    /// Returns the user's membership in an organization, if any.
     pub fn membership(&self, organization: &OrganizationId) -> Option<&Membership> {
         self.organizations.iter().find(|membership| membership.id == *organization)
     }

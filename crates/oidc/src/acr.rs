@@ -1,7 +1,7 @@
 //! Levels of authentication and their names (`acr`, OpenID Connect Core sections 2 and 3.1.2.1).
 //!
-//! A level is a number; a realm or a client may give levels names (`acr.loa.map`). Without a name a level is
-//! called by its number.
+//! A level is a number, which a realm or client may name in `acr.loa.map`. An unnamed level is represented by its
+//! number.
 
 use indexmap::IndexMap;
 use keyraft_login::protocol::Finished;
@@ -11,11 +11,11 @@ use serde::Deserialize;
 
 use crate::authorize::gates::AuthorizeError;
 
-/// The names of levels, in the order in which they were written.
+/// The names of levels, in their configured order.
 struct Names(IndexMap<String, i64>);
 
 impl Names {
-    /// Those of the client, else of the realm.
+    /// Returns the client's names, or else the realm's.
     fn of(realm: &Realm, client: &Client) -> Self {
         let text = client
             .attribute(client_attribute::ACR_LOA_MAP)
@@ -26,12 +26,12 @@ impl Names {
         Self(map.iter().filter_map(|(name, value)| Some((name.clone(), level(value)?))).collect())
     }
 
-    /// The level of that name; a number stands for itself.
+    /// Returns the level with this name; a number stands for itself.
     fn level(&self, name: &str) -> Option<i64> {
         self.0.get(name).copied().or_else(|| name.parse().ok())
     }
 
-    /// The first of these names for the highest level that is not above `level`.
+    /// Returns the first of these names for the highest level that is not above `level`.
     fn best<'a>(&self, names: impl Iterator<Item = &'a String>, level: i64) -> Option<&'a String> {
         let mut best: Option<(&String, i64)> = None;
         for name in names {
@@ -43,7 +43,7 @@ impl Names {
         best.map(|(name, _)| name)
     }
 
-    /// What tokens call a level: by the name that was asked for, else by any, else by its number.
+    /// Returns the `acr` of a level: a requested name, or else any name, or else the number.
     fn call(&self, level: i64, asked: &[String]) -> String {
         if self.0.is_empty() {
             return level.to_string();
@@ -53,7 +53,7 @@ impl Names {
     }
 }
 
-/// Every `acr` that a realm knows, for its discovery document: named levels, `0` and `1`.
+/// Returns a realm's `acr` values for its discovery document: the named levels, `0` and `1`.
 pub(crate) fn known(realm: &Realm) -> Vec<String> {
     let mut named: Vec<String> = Names::of(realm, &Client::default()).0.into_keys().collect();
     named.sort();
@@ -83,24 +83,24 @@ struct AcrClaim {
     values: Vec<String>,
 }
 
-/// What a request asks for.
+/// The requested level of authentication.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Wanted {
     /// The level.
     pub(crate) level: Option<i64>,
-    /// Whether nothing less will do.
+    /// Whether the level is essential.
     pub(crate) is_essential: bool,
-    /// The names that it used.
+    /// The requested `acr` values.
     pub(crate) names: Vec<String>,
 }
 
-/// The level that a request asks for: by a claim, by `acr_values`, else by the client's own settings. Of several the
-/// lowest is enough, and the client's `minimum.acr.value` is the least.
+/// Returns the requested level: from the `claims` parameter, `acr_values` or the client's defaults. Of several, the
+/// lowest suffices, but never less than `minimum.acr.value`.
 ///
 /// # Errors
 ///
-/// An essential `acr` that has no level. A wish that nobody knows is one for level 0, as in Keycloak, and claims that
-/// cannot be read are none.
+/// An essential `acr` has no level. As in Keycloak, an unknown voluntary `acr` means level 0, and unreadable claims are
+/// ignored.
 pub(crate) fn wanted(
     realm: &Realm,
     client: &Client,
@@ -113,7 +113,7 @@ pub(crate) fn wanted(
     let mut names: Vec<String> = claim.value.into_iter().chain(claim.values).collect();
     let least = minimum(realm, client);
     let is_essential = claim.essential && !names.is_empty();
-    // What nobody knows cannot be demanded, nor can less than the client's own minimum.
+    // An essential `acr` must be known and must not be below the client's minimum.
     let is_possible = |name: &String| known.level(name).is_some_and(|level| Some(level) >= least);
     if is_essential && !names.iter().all(is_possible) {
         return Err(AuthorizeError::Claims);
@@ -156,14 +156,14 @@ pub(crate) fn minimum(realm: &Realm, client: &Client) -> Option<i64> {
         .and_then(|name| Names::of(realm, client).level(name))
 }
 
-/// What tokens say about how somebody signed in. Where the flow knows no levels, a proof is level 1 and a session that
-/// was there is level 0.
+/// Returns the `acr` for a finished login. If the flow has no levels, authentication is level 1 and single sign-on is
+/// level 0.
 pub(crate) fn reached(realm: &Realm, client: &Client, asked: &[String], finished: &Finished) -> String {
     let level = finished.level.unwrap_or_else(|| i64::from(finished.is_fresh));
     Names::of(realm, client).call(level, asked)
 }
 
-/// What tokens say of who sent a password along, and came to that level.
+/// Returns the `acr` for a direct grant that reached this level.
 pub(crate) fn of_password(realm: &Realm, client: &Client, level: i64) -> String {
     Names::of(realm, client).call(level, &[])
 }

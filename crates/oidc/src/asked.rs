@@ -1,4 +1,4 @@
-//! What every endpoint reads of a request first: which realm, by which name, and what the caller sent along.
+//! The extractor that every endpoint starts with: the realm, its issuer and the request's headers.
 
 use std::sync::Arc;
 
@@ -11,12 +11,12 @@ use keyraft_web::{RequestId, RequestOrigin, failure};
 
 use crate::Oidc;
 
-/// A request below `/realms/{realm}`; an unknown realm is answered before any handler.
+/// A request below `/realms/{realm}`. An unknown realm is rejected before any handler runs.
 #[derive(Clone, Debug)]
 pub struct Asked {
     /// The realm.
     pub realm: Arc<RealmView>,
-    /// The names that hold, and who asks.
+    /// The base URLs and client IP address resolved for this request.
     pub origin: RequestOrigin,
     /// The realm's issuer.
     pub issuer: String,
@@ -27,26 +27,26 @@ pub struct Asked {
 }
 
 impl Asked {
-    /// The caller's address as text.
+    /// Returns the caller's IP address as a string.
     pub fn ip(&self) -> String {
         self.origin.client_ip.to_string()
     }
 
-    /// The server's base URL for this realm.
+    /// Returns the server's base URL for this realm.
     pub fn base_url(&self) -> &str {
         self.origin.realm_base(&self.realm.realm)
     }
 
-    /// Whether the realm is content with how the request came: over https, or from where it need not.
+    /// Whether the request satisfies the realm's `sslRequired`.
     pub fn is_secure_enough(&self) -> bool {
         self.origin.is_secure_enough(&self.realm.realm)
     }
 
-    /// The value of a header that comes at most once; two of it count as unreadable.
+    /// Returns a header that may occur at most once.
     ///
     /// # Errors
     ///
-    /// It comes twice, or is no text.
+    /// The header is repeated or is not valid text.
     pub fn header(&self, name: http::HeaderName) -> Result<Option<&str>, AmbiguousHeader> {
         let mut lines = self.headers.get_all(name).iter();
         let first = lines.next().map(|line| line.to_str().map_err(|_| AmbiguousHeader)).transpose()?;
@@ -54,9 +54,9 @@ impl Asked {
     }
 }
 
-/// A header of which nobody can say what it means.
+/// A header that is repeated or is not valid text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a header comes twice or is no text")]
+#[error("header is repeated or is not valid text")]
 pub struct AmbiguousHeader;
 
 impl FromRequestParts<Oidc> for Asked {
@@ -77,7 +77,7 @@ impl FromRequestParts<Oidc> for Asked {
     }
 }
 
-/// Logs why nothing can be said and answers that.
+/// Logs the error and responds with 503.
 fn unavailable(error: &keyraft_core::Error, parts: &Parts, id: Option<RequestId>) -> Response {
     crate::refusal::log(error);
     let mut response = failure::internal(&parts.headers, id);

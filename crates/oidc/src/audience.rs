@@ -1,4 +1,4 @@
-//! Whom a bearer token is meant for (RFC 9068 section 4).
+//! Checks the audience of a bearer token (RFC 9068 section 4).
 
 use keyraft_cluster::session::Notes;
 use keyraft_core::Error;
@@ -11,9 +11,9 @@ use crate::mappers::{self, Target};
 use crate::tokens::{GrantedScopes, Moment, Subject};
 
 impl Bearer {
-    /// Whether the token is addressed to that client.
+    /// Whether the token's audience includes this client.
     ///
-    /// A lightweight one does not carry its audience: that is worked out as introspection would tell it.
+    /// A lightweight token has no `aud`, so its audience is computed as for introspection.
     ///
     /// # Errors
     /// [`Error::Unavailable`].

@@ -1,8 +1,8 @@
 //! `GET` and `POST /realms/{realm}/protocol/openid-connect/auth` (RFC 6749 section 3.1, OpenID Connect Core 3.1.2).
 //!
-//! A request passes the [`gates`] in their order and then goes to `login`; whoever comes out of there is answered
-//! by [`OpenIdConnect`], which login knows as a `Protocol` only. What the client asked travels sealed in between
-//! (the [`continuation`]); its switches are checked again on the way back, because hours may lie between.
+//! A request passes the [`checks`] in order and then goes to `login`, which calls [`OpenIdConnect`] through the
+//! `Protocol` trait to respond. In between, the request travels sealed (the [`continuation`]). The client's settings
+//! are checked again at the end, because hours may have passed.
 
 pub mod continuation;
 pub mod gates;
@@ -20,7 +20,7 @@ use axum::extract::State;
 use axum::response::Response;
 use http::HeaderMap;
 use keyraft_cluster::session::Kind;
-use keyraft_core::protection::Protected;
+use keyraft_core::token_protection::Protected;
 use keyraft_core::{ClientView, mappers::pairwise};
 use keyraft_login::Door;
 use keyraft_login::protocol::{Browser, LoginRequest};
@@ -43,14 +43,14 @@ use respond::Answer;
 
 pub use protocol::OpenIdConnect;
 
-/// Answers an authorization request by query.
+/// Handles an authorization request in the query.
 pub(crate) async fn get(State(oidc): State<Oidc>, asked: Asked, Query(query): Query) -> Response {
     let params = Params::new(query.clone().into_pairs());
     begin(&oidc, Door::SignIn, asked, query, params).await
 }
 
-/// `GET …/registrations`: the same request, for somebody who has no account yet. With a `token` nobody sent him but the
-/// mail that invites him.
+/// `GET …/registrations`: an authorization request that starts with registration. With a `token`, it comes from an
+/// invitation email instead of a client.
 pub(crate) async fn registrations(State(oidc): State<Oidc>, asked: Asked, Query(query): Query) -> Response {
     if query.filled("token").is_some() {
         return oidc.login.begin_invited(asked.realm, asked.origin, asked.headers, query).await;
@@ -59,7 +59,7 @@ pub(crate) async fn registrations(State(oidc): State<Oidc>, asked: Asked, Query(
     begin(&oidc, Door::Registration, asked, query, params).await
 }
 
-/// `GET …/forgot-credentials`: the same request, for somebody who forgot his password.
+/// `GET …/forgot-credentials`: an authorization request that starts with a password reset.
 pub(crate) async fn forgot_credentials(
     State(oidc): State<Oidc>,
     asked: Asked,
@@ -69,7 +69,7 @@ pub(crate) async fn forgot_credentials(
     begin(&oidc, Door::ResetCredentials, asked, query, params).await
 }
 
-/// Answers an authorization request by form; what the query says counts for nothing.
+/// Handles an authorization request in a form; parameters in the query are ignored.
 pub(crate) async fn post(
     State(oidc): State<Oidc>,
     asked: Asked,
@@ -121,7 +121,7 @@ async fn begin(oidc: &Oidc, door: Door, asked: Asked, query: Fields, params: Par
                 | AuthorizeError::Told(..)
                 | AuthorizeError::Unprotected(..)
                 | AuthorizeError::Policy(Some(_), _) => named(oidc, &asked, &params).await,
-                // Of the others nothing depends on it, and whatever failed behind us may do so again.
+                // The other errors do not need the client, and after an internal error the lookup may fail again.
                 _ => None,
             };
             refuse(oidc, &asked, &query, &error, client.as_deref()).await
@@ -129,7 +129,7 @@ async fn begin(oidc: &Oidc, door: Door, asked: Asked, query: Fields, params: Par
     }
 }
 
-/// What login knows of whoever asks on behalf of a client.
+/// Builds the login's [`Browser`] for a request and client.
 pub(crate) fn browser(
     asked: Asked,
     query: &Fields,
@@ -145,7 +145,7 @@ pub(crate) fn browser(
     }
 }
 
-/// The client that a request names.
+/// Returns the client that a request names.
 async fn named(oidc: &Oidc, asked: &Asked, params: &Params) -> Option<Arc<ClientView>> {
     let client_id = AuthorizationRequest::client_id(params).ok()?;
     oidc.core.client(&asked.realm, client_id).await.ok()?
@@ -157,7 +157,7 @@ fn locales(headers: &HeaderMap, query: &Fields, ui_locales: Option<&str>) -> Loc
     locales
 }
 
-/// Refuses a door that the realm keeps shut.
+/// Rejects a flow that the realm has disabled.
 fn check_door(realm: &Realm, door: Door) -> Result<(), AuthorizeError> {
     match door {
         Door::Registration if !realm.registration_allowed => Err(AuthorizeError::RegistrationOff),
@@ -166,7 +166,7 @@ fn check_door(realm: &Realm, door: Door) -> Result<(), AuthorizeError> {
     }
 }
 
-/// Reads the request, leads it through the gates and says what login is to do.
+/// Parses and validates the request and builds the login request.
 async fn prepare(
     oidc: &Oidc,
     asked: &Asked,
@@ -185,7 +185,7 @@ async fn prepare(
     policies::before_validation(&mut check, pushed)?;
     gates::check_client(&client.client)?;
     let unpacked = if is_pushed {
-        // It was taken out of its object then.
+        // Its request object was unpacked when it was pushed.
         request_object::check_due(&client.client, Sent::Address)?;
         None
     } else {
@@ -255,14 +255,14 @@ fn max_age(request: &AuthorizationRequest, client: &Client) -> Option<i64> {
         .filter(|secs| *secs >= 0)
 }
 
-/// Whom an `id_token_hint` names; a hint that is none of ours is ignored, as Keycloak does.
+/// Returns the user that an `id_token_hint` names. An invalid hint is ignored, as in Keycloak.
 async fn subject(oidc: &Oidc, asked: &Asked, hint: Option<&str>) -> Result<Option<String>, AuthorizeError> {
     let Some(hint) = hint else { return Ok(None) };
     let now = oidc.core.sessions.view().await?.now();
     let token = oidc.signatures.verify(TokenKind::IdHint, &asked.realm, &asked.issuer, hint, now).ok();
     let Some(token) = token else { return Ok(None) };
     let named = token.text("sub").map(str::to_owned);
-    // A pairwise subject is known to its client alone; the session tells whose it is.
+    // A pairwise subject cannot be reversed, so the user comes from the session.
     if let (Some(sid), true) = (token.text("sid"), named.as_deref().is_some_and(pairwise::is_subject)) {
         let session = oidc.core.sessions.find(&asked.realm, sid, Kind::Online).await?;
         return Ok(session.map(|session| session.user.to_string()).or(named));
@@ -270,7 +270,7 @@ async fn subject(oidc: &Oidc, asked: &Asked, hint: Option<&str>) -> Result<Optio
     Ok(named)
 }
 
-/// A page, or the way back to the client with an error: only where its redirect URI is proven.
+/// Responds with an error page, or with an error redirect if the redirect URI has been validated.
 pub(crate) async fn refuse(
     oidc: &Oidc,
     asked: &Asked,
@@ -300,7 +300,7 @@ pub(crate) async fn refuse(
     }
 }
 
-/// Where a client lives, if it says so: the way back for who came with a wrong redirect URI.
+/// Returns the client's home URL, for the error page of an invalid redirect URI.
 fn home(client: &Client, asked: &Asked) -> Option<String> {
     redirect_uri::home(client.root_url.as_deref(), client.base_url.as_deref(), asked.base_url())
 }

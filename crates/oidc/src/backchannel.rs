@@ -14,18 +14,19 @@ use crate::{
     tokens::{Use, sign},
 };
 
-/// How long a logout token lives.
+/// The lifespan of a logout token.
 const LIFESPAN: DurationMs = DurationMs::from_secs(120);
 const EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 
-/// Where a client is told. One that has a front channel as well is told here too: browsers keep cookies from frames.
+/// Returns a client's back-channel logout URL. It is used even if the client has a front-channel URL, because browsers
+/// block cookies in frames.
 fn address(client: &ClientView) -> Option<String> {
     let client = &client.client;
     let url = keyraft_core::logout::backchannel_url(client)?;
     if !url.starts_with('/') {
         return Some(url.to_owned());
     }
-    // Never below the server's own name: a request's `Host` could choose where this is posted.
+    // Never resolved against the server's own URL, where a request's `Host` could choose the target.
     let root = client.root_url.as_deref().filter(|root| redirect_uri::origin(root).is_some())?;
     Some(format!("{}{url}", root.trim_end_matches('/')))
 }
@@ -45,7 +46,7 @@ pub(crate) async fn post_logout_token(
     posted.map(drop).map_err(|error| Error::Unavailable(Box::new(error)))
 }
 
-/// The token that says so (section 2.4): never a nonce, or it could pass for an ID token.
+/// Builds the logout token (section 2.4). It never has a nonce, or it could pass as an ID token.
 fn logout_token(
     realm: &RealmView,
     client: &ClientView,

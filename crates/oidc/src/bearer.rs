@@ -1,7 +1,7 @@
-//! Access tokens presented at the server's own resources: the admin API, of whichever realm they are.
+//! Authenticates access tokens of any realm at the server's own resources, such as the admin API.
 //!
-//! Which realm's keys count follows from the token's issuer, which must be one of this server's; then the token
-//! passes the same door as everywhere ([`Kind::Access`]) and everything behind it is looked up as it stands.
+//! The token's issuer, which must be one of this server's, selects the realm's keys. The token is then verified as
+//! everywhere else ([`Kind::Access`]), and its user, client and session are loaded in their current state.
 
 use std::sync::Arc;
 
@@ -20,38 +20,38 @@ use crate::tokens::web_origins;
 
 pub use crate::cors::preflight;
 
-/// Who presents a token.
+/// The caller behind a valid access token.
 #[derive(Clone, Debug)]
 pub struct Bearer {
-    /// The realm that issued it.
+    /// The realm that issued the token.
     pub realm: Arc<RealmView>,
-    /// Whom it speaks of.
+    /// The token's user.
     pub user: Arc<UserRecord>,
-    /// The client that it was issued to.
+    /// The client that the token was issued to.
     pub client: Arc<ClientView>,
-    /// The session that it belongs to; none for a client's own token.
+    /// The token's session; `None` for a service account's token without one.
     pub session: Option<Arc<UserSession>>,
-    /// Client scopes that were granted with it, by name.
+    /// The names of the granted client scopes.
     pub scopes: Vec<String>,
     /// The token itself.
     pub(crate) token: Arc<Token>,
 }
 
-/// Why nobody is let in.
+/// A failure to authenticate a bearer token.
 #[derive(Debug, thiserror::Error)]
 pub enum BearerError {
-    /// No token, or none that counts (401).
-    #[error("no token that counts")]
+    /// The token is missing or invalid (401).
+    #[error("missing or invalid bearer token")]
     Unauthorized,
-    /// A script of an origin that the client does not name (403).
+    /// The request's origin is not one of the client's web origins (403).
     #[error("Invalid origin")]
     ForeignOrigin,
-    /// It cannot be known now.
-    #[error("something behind us failed")]
+    /// An internal error.
+    #[error("internal error")]
     Failure(#[from] Error),
 }
 
-/// Finds out who presents the bearer token of a request (RFC 6750 section 2.1).
+/// Authenticates the bearer token of a request (RFC 6750 section 2.1).
 ///
 /// # Errors
 /// See [`BearerError`].
@@ -60,7 +60,7 @@ pub async fn bearer(oidc: &Oidc, origin: &RequestOrigin, headers: &HeaderMap) ->
     behind(oidc, origin, headers, Kind::Access, presented).await
 }
 
-/// As [`bearer`], and a bound token counts beside a proof for this method and path (RFC 9449 section 7.1).
+/// Like [`bearer`], but also accepts a bound token with a `DPoP` proof for this method and path (RFC 9449 section 7.1).
 ///
 /// # Errors
 /// See [`BearerError`].
@@ -91,7 +91,7 @@ pub async fn bearer_or_holder(
     }
 }
 
-/// Who stands behind a token of that kind.
+/// Verifies a token of this kind and loads its user, client and session.
 async fn behind(
     oidc: &Oidc,
     origin: &RequestOrigin,
@@ -130,7 +130,7 @@ fn rejected(cause: &dyn std::fmt::Debug) -> BearerError {
     BearerError::Unauthorized
 }
 
-/// The origin of a request that does not come from our own pages.
+/// Returns the `Origin` of a cross-origin request.
 pub fn foreign_origin<'a>(own: &RequestOrigin, headers: &'a HeaderMap) -> Option<&'a HeaderValue> {
     let asked_from = headers.get(header::ORIGIN)?;
     let is_own = |base: &str| {
@@ -140,7 +140,7 @@ pub fn foreign_origin<'a>(own: &RequestOrigin, headers: &'a HeaderMap) -> Option
     (!is_own(&own.base) && !is_own(own.admin())).then_some(asked_from)
 }
 
-/// The token of the one `Authorization` header, if it is of the expected scheme; two of them are nobody's.
+/// Returns the token of the `Authorization` header if it has the expected scheme; `None` if the header is repeated.
 fn token_in<'a>(headers: &'a HeaderMap, expected: &str) -> Option<&'a str> {
     let mut lines = headers.get_all(header::AUTHORIZATION).iter();
     let line = lines.next()?.to_str().ok()?;
@@ -151,7 +151,7 @@ fn token_in<'a>(headers: &'a HeaderMap, expected: &str) -> Option<&'a str> {
     scheme.eq_ignore_ascii_case(expected).then(|| token.trim())
 }
 
-/// The realm of this server that a token says it is from; nothing of the token is believed yet.
+/// Returns the realm that an unverified token names as its issuer.
 async fn issuer_of(
     oidc: &Oidc,
     origin: &RequestOrigin,

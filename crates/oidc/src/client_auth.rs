@@ -1,7 +1,7 @@
-//! Who sends a request: client authentication (RFC 6749 section 2.3, RFC 7523, OpenID Connect Core section 9).
+//! Client authentication (RFC 6749 section 2.3, RFC 7523, OpenID Connect Core section 9).
 //!
-//! A client is found by what it presents and then held to the one way that its settings name. A client
-//! that is unknown, disabled or badly named hears the same as any other stranger.
+//! The client is identified from the presented credentials and must use the method in its settings. Unknown, disabled
+//! and malformed client ids all get the same error.
 
 mod assertion;
 mod flow;
@@ -22,40 +22,40 @@ pub use assertion::AssertionError;
 const GENERIC: &str = "Invalid client or Invalid client credentials";
 const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
-/// Why nobody was recognised.
+/// A failure of client authentication.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientAuthError {
-    /// No client, an unknown one, or credentials that cannot be read.
+    /// The client is missing or unknown, or its credentials cannot be parsed.
     #[error("client is absent, unknown, or its credentials cannot be read")]
     NoClient,
-    /// The client is disabled; the caller hears what he hears of one that is not there.
+    /// The client is disabled. The caller gets the same error as for an unknown client.
     #[error("client is disabled")]
     Disabled,
-    /// The client proves itself in a way that this release does not have, or the realm's flow does not run.
+    /// The client's authenticator is not implemented, or is not in the realm's flow.
     #[error("client authenticator {0} is not available")]
     NotServed(String),
-    /// The client is known and the proof is wrong, missing, or of another client.
-    #[error("client's proof is wrong or missing")]
+    /// The client exists, but its credentials are wrong, missing or another client's.
+    #[error("client credentials are wrong or missing")]
     WrongProof,
-    /// The client proved who it is, and speaks another protocol.
+    /// The client is authenticated but uses another protocol.
     #[error("client is not one of OpenID Connect")]
     WrongProtocol,
-    /// The secret came another way than the client's settings allow.
+    /// The secret was sent by a method that the client's settings do not allow.
     #[error("client must use {0}")]
     WrongMethod(&'static str),
-    /// The client proves itself by an assertion and sent none.
+    /// The client must authenticate with an assertion and sent none.
     #[error("client must send an assertion")]
     AssertionMissing,
-    /// The assertion is not good.
+    /// The assertion is invalid.
     #[error("client assertion: {0}")]
     Assertion(#[from] AssertionError),
-    /// A store or the cluster cannot be reached.
+    /// The database or the cluster is unavailable.
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
 }
 
 impl ClientAuthError {
-    /// What an event calls it, which may tell apart what the caller must not.
+    /// Returns the event's `error`, which may distinguish cases that the response must not.
     pub fn word(&self) -> String {
         match self {
             Self::NoClient => "client_not_found".to_owned(),
@@ -70,7 +70,7 @@ impl ClientAuthError {
         }
     }
 
-    /// What the caller hears at the token endpoint, and everywhere but introspection.
+    /// Returns the error response for every endpoint except introspection.
     pub fn refusal(&self) -> Refusal {
         match self {
             Self::NoClient | Self::Disabled | Self::NotServed(_) => {
@@ -97,7 +97,7 @@ impl ClientAuthError {
     }
 }
 
-/// What a request says about who sent it.
+/// The client credentials in a request.
 struct Presented<'a> {
     client_id: &'a str,
     secret: Option<&'a str>,
@@ -106,7 +106,7 @@ struct Presented<'a> {
     method: &'static str,
 }
 
-/// The client that a request names, whether it is one or not: for events.
+/// Returns the unauthenticated `client_id` of a request, for events.
 pub fn named(asked: &Asked, params: &Params) -> Option<String> {
     let in_header = || {
         let header = asked.header(header::AUTHORIZATION).ok().flatten();
@@ -115,7 +115,7 @@ pub fn named(asked: &Asked, params: &Params) -> Option<String> {
     params.standard("client_id").map(str::to_owned).or_else(in_header)
 }
 
-/// Recognises the client of a request whose body says nothing of it: by its secret in the header.
+/// Authenticates a client by the secret in the `Authorization` header alone.
 ///
 /// # Errors
 ///
@@ -124,7 +124,7 @@ pub async fn by_header(oidc: &Oidc, asked: &Asked) -> Result<Arc<ClientView>, Cl
     authenticate(oidc, asked, &Params::default()).await
 }
 
-/// Finds the client that sent the request and has it prove who it is.
+/// Identifies and authenticates the client of a request.
 ///
 /// # Errors
 ///
@@ -137,14 +137,14 @@ pub async fn authenticate(
     if let Some(assertion) = params.get("client_assertion")
         && params.get("client_assertion_type") == Some(JWT_BEARER)
     {
-        // Boxed: keys may have to be fetched, and few clients come this way.
+        // Boxed: keys may have to be fetched, and few clients use assertions.
         return Box::pin(assertion::authenticate(oidc, asked, params, assertion)).await;
     }
     let basic = match asked.header(header::AUTHORIZATION) {
         Ok(value) => value.and_then(secret::Basic::parse),
         Err(_) => return Err(ClientAuthError::NoClient),
     };
-    // What the body says wins over the header, part by part, as in Keycloak.
+    // The body overrides the header, field by field, as in Keycloak.
     let in_header = basic.as_ref().map(|basic| (basic.client_id.as_str(), basic.secret.expose()));
     let (in_body, secret) = (params.standard("client_id"), params.get("client_secret"));
     let presented = Presented {
@@ -164,7 +164,7 @@ pub async fn authenticate(
     Ok(client)
 }
 
-/// The enabled client of that name, if the realm lets it prove itself in its way.
+/// Returns the enabled client with this id, if the realm's flow allows its authenticator.
 async fn find(oidc: &Oidc, asked: &Asked, client_id: &str) -> Result<Arc<ClientView>, ClientAuthError> {
     let client = oidc.core.client(&asked.realm, client_id).await?;
     let client = client.ok_or(ClientAuthError::NoClient)?;
@@ -175,14 +175,14 @@ async fn find(oidc: &Oidc, asked: &Asked, client_id: &str) -> Result<Arc<ClientV
     Ok(client)
 }
 
-/// Holds a client to the way in which its settings say that it proves itself.
+/// Verifies the credentials with the authenticator in the client's settings.
 fn prove(client: &ClientView, presented: &Presented<'_>, now: UnixMs) -> Result<(), ClientAuthError> {
     let client = &client.client;
     if !client.public_client {
         match client.client_authenticator_type.as_str() {
             "client-secret" | "" => secret::prove(client, presented).and(secret::check_age(client, now))?,
             "client-jwt" | "client-secret-jwt" => return Err(ClientAuthError::AssertionMissing),
-            // Certificates and foreign identity providers are not served.
+            // X.509 certificates and federated client authentication are not supported.
             other => return Err(ClientAuthError::NotServed(other.to_owned())),
         }
     }

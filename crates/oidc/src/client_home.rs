@@ -1,4 +1,4 @@
-//! `GET /realms/{realm}/clients/{client_id}/redirect`: sends a browser to where a client lives.
+//! `GET /realms/{realm}/clients/{client_id}/redirect`: redirects to a client's home URL.
 
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
@@ -16,8 +16,7 @@ pub(crate) struct Of {
     client_id: String,
 }
 
-/// 303 to the client's base URL; 204 if it has none, or if there is no such client. Only addresses that an
-/// administrator registered are led to.
+/// Responds with 303 to the client's registered base URL, or 204 if it has none or does not exist.
 pub(crate) async fn redirect(State(oidc): State<Oidc>, asked: Asked, Path(of): Path<Of>) -> Response {
     let client = match oidc.core.client(&asked.realm, &of.client_id).await {
         Ok(client) => client,

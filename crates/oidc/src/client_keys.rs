@@ -1,8 +1,7 @@
-//! Keys that clients sign with: those that they publish, by value or at an address of their own (`jwks_uri`), and their
-//! secret.
+//! The keys that verify a client's signatures: its public keys, inline or at its `jwks_uri`, and its secret.
 //!
-//! For addresses there is a droppable cache in front of the guard for outgoing requests: a key that a client replaced is gone after
-//! a minute, a new one known after ten seconds, and a flood of assertions does not become a flood of fetches.
+//! Fetched key sets are cached and go through the outbound guard. A replaced key is dropped after a minute and a new
+//! one is found after ten seconds, so a flood of assertions does not cause a flood of fetches.
 
 use std::time::{Duration, Instant};
 
@@ -18,12 +17,12 @@ use crate::Oidc;
 pub(crate) const SYMMETRIC: [Algorithm; 3] = [Algorithm::HS256, Algorithm::HS384, Algorithm::HS512];
 
 const KEEP: Duration = Duration::from_mins(1);
-/// How soon a set that lacks the key which is asked for is fetched again.
+/// The delay before refetching a key set that lacks the requested key.
 const AGAIN: Duration = Duration::from_secs(10);
 const MAX_CLIENTS: usize = 1_000;
 
-/// The public keys of a client: its JWK Set, by address or by value, or its certificate. Nothing where there are none
-/// that can be read. `kid` names the one that is needed.
+/// Returns a client's public keys from its JWK Set, by URL or inline, or from its certificate; `None` if none can be
+/// read. `kid` is the key that is needed.
 pub(crate) async fn published(
     oidc: &Oidc,
     realm: &RealmId,
@@ -58,11 +57,13 @@ pub(crate) fn by_secret(client: &Client) -> Vec<VerifyingKey> {
     keys.collect()
 }
 
-/// The generation of a realm's caches, and an address: who clears them wants a stolen key gone at once.
-/// The source is part of the key, so that one client's refused fetch is not cached for another client.
+/// The realm's cache generation, the URL and its source.
+///
+/// Clearing the realm's caches drops a compromised key at once. The source keeps one client's rejected fetch from being
+/// cached for another.
 type Place = (u64, String, UrlSource);
 
-/// Fetched JWK Sets by address.
+/// The cache of fetched JWK Sets.
 #[derive(Debug)]
 pub(crate) struct ClientKeys(Cache<Place, (Instant, Option<Vec<VerifyingKey>>)>);
 
@@ -73,7 +74,7 @@ impl Default for ClientKeys {
 }
 
 impl ClientKeys {
-    /// The keys at an address; nothing when there is no readable set there.
+    /// Returns the keys at a URL; `None` if there is no readable key set.
     pub(crate) async fn fetch(
         &self,
         core: &Core,
@@ -91,7 +92,7 @@ impl ClientKeys {
         let keys = match core.outbound.get(url, source).await {
             Ok(body) => String::from_utf8(body).ok().and_then(|text| jose::parse_jwks(&text).ok()),
             Err(error) => {
-                tracing::warn!(%error, "a client's keys were not fetched");
+                tracing::warn!(%error, "failed to fetch a client's JWK Set");
                 None
             }
         };
@@ -100,7 +101,7 @@ impl ClientKeys {
     }
 }
 
-/// How long fetched keys are believed by who needs that one.
+/// Returns the time for which fetched keys stay valid for a caller that needs `kid`.
 fn lifespan(keys: &[VerifyingKey], kid: Option<&str>) -> Duration {
     if keys.iter().any(|key| kid.is_none() || key.kid() == kid) { KEEP } else { AGAIN }
 }

@@ -1,7 +1,7 @@
 //! Authorization codes: `{random}.{sid}.{client uuid}`, as Keycloak writes them.
 //!
-//! The middle says in which session, and so in which part of the cluster's state, the code lives; only
-//! the SHA-256 of the whole is kept there, so that a leaked log or snapshot redeems nothing.
+//! The middle part names the session, and thus the part of the cluster's state that holds the code. Only the code's
+//! SHA-256 is stored, so a leaked log or snapshot cannot be used to redeem it.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ pub(crate) struct Code<'a> {
 }
 
 impl<'a> Code<'a> {
-    /// Reads a code; nothing for a text that none of ours can be.
+    /// Parses a code; `None` if it is malformed.
     pub(crate) fn parse(text: &'a str) -> Option<Self> {
         let mut parts = text.split('.');
         let (Some(secret), Some(sid), Some(client), None) =
@@ -28,7 +28,7 @@ impl<'a> Code<'a> {
         (!secret.is_empty() && !sid.is_empty() && !client.is_empty()).then_some(Self { text, sid })
     }
 
-    /// What the cluster knows it by.
+    /// Returns the hash under which the cluster stores the code.
     pub(crate) fn hash(&self) -> Hash {
         digest::sha256(self.text.as_bytes())
     }
@@ -40,7 +40,7 @@ impl fmt::Debug for Code<'_> {
     }
 }
 
-/// A fresh code, with what the cluster will know it by.
+/// Generates a code and its hash.
 pub(crate) fn new(sid: &str, client: &ClientUuid) -> (String, Hash) {
     let code = format!("{}.{sid}.{client}", random::uuid());
     let hash = digest::sha256(code.as_bytes());

@@ -1,9 +1,8 @@
-//! Cross-origin requests: scripts of a client's web origins may call its endpoints, others may not.
+//! CORS: only scripts from a client's web origins may call endpoints on its behalf.
 //!
-//! Whether an origin is allowed depends on the client, so it is asked twice: before the client is known any
-//! origin may read why it was not recognised (it learns nothing that it did not send); afterwards an
-//! origin that is not the client's is refused before the grant is looked at. The origin compared is always
-//! one of the *authenticated* client, never one that an unverified token names.
+//! The allowed origins depend on the client. Before the client is authenticated, any origin may read the error, which
+//! reveals nothing. Afterwards, any other origin is rejected before the grant is processed. Origins always come from
+//! the *authenticated* client, never from one that an unverified token names.
 
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -22,39 +21,39 @@ const EXPOSED: HeaderValue = HeaderValue::from_static("Access-Control-Allow-Meth
 const EXPOSED_WITH_CHALLENGE: HeaderValue =
     HeaderValue::from_static("Access-Control-Allow-Methods, WWW-Authenticate");
 
-/// The origin that a request came from, if it is another than our own.
+/// The CORS state of a request: its `Origin`, if it is cross-origin.
 #[derive(Clone, Debug)]
 pub(crate) struct Cors {
     origin: Option<HeaderValue>,
     exposed: Option<HeaderValue>,
 }
 
-/// The origin is none of the client's: 403, whatever else the request was.
+/// The origin is not one of the client's web origins, which is always a 403.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Invalid origin")]
 pub(crate) struct ForeignOrigin;
 
 impl Cors {
-    /// For an endpoint whose answers say which methods there are.
+    /// Creates the state for an endpoint that exposes `Access-Control-Allow-Methods`.
     pub(crate) fn new(asked: &Asked) -> Self {
         Self { origin: foreign_origin(asked), exposed: Some(EXPOSED) }
     }
 
-    /// For the userinfo endpoint, whose challenges scripts may read too.
+    /// Creates the state for the userinfo endpoint, which also exposes its challenge.
     pub(crate) fn with_challenge(asked: &Asked) -> Self {
         Self { origin: foreign_origin(asked), exposed: Some(EXPOSED_WITH_CHALLENGE) }
     }
 
-    /// For documents that are everybody's.
+    /// Creates the state for a public document.
     pub(crate) fn public(asked: &Asked) -> Self {
         Self { origin: foreign_origin(asked), exposed: None }
     }
 
-    /// Checks that the client lets this origin call.
+    /// Checks that the client allows this origin.
     ///
     /// # Errors
     ///
-    /// It does not.
+    /// [`ForeignOrigin`].
     pub(crate) fn check(&self, asked: &Asked, client: &ClientView) -> Result<(), ForeignOrigin> {
         let Some(origin) = &self.origin else { return Ok(()) };
         let allowed = web_origins(client, asked.base_url());
@@ -62,7 +61,7 @@ impl Cors {
         if allowed.iter().any(|one| is_allowed(one)) { Ok(()) } else { Err(ForeignOrigin) }
     }
 
-    /// Puts the headers on an answer that the origin may read.
+    /// Adds the headers that let the origin read the response.
     pub(crate) fn open(&self, mut response: Response) -> Response {
         let Some(origin) = &self.origin else { return response };
         let headers = response.headers_mut();
@@ -81,7 +80,7 @@ impl IntoResponse for ForeignOrigin {
     }
 }
 
-/// The answer to a preflight: any origin may ask; only an allowed one will be answered.
+/// Responds to a preflight. Every origin passes; the actual request is checked.
 pub fn preflight(headers: &HeaderMap, methods: &'static str) -> Response {
     let mut response = StatusCode::OK.into_response();
     let Some(origin) = headers.get(header::ORIGIN) else { return response };
@@ -94,19 +93,19 @@ pub fn preflight(headers: &HeaderMap, methods: &'static str) -> Response {
     response
 }
 
-/// The answer to `OPTIONS` where scripts have no business.
+/// Responds to `OPTIONS` for an endpoint without CORS.
 pub(crate) fn allow(methods: &'static str) -> Response {
     (StatusCode::OK, [(header::ALLOW, methods)]).into_response()
 }
 
-/// The `Origin` of a request that does not come from our own pages.
+/// Returns the `Origin` of a cross-origin request.
 fn foreign_origin(asked: &Asked) -> Option<HeaderValue> {
     let origin = asked.headers.get(header::ORIGIN)?;
     let own = keyraft_wire::oauth::redirect_uri::origin(&asked.origin.base);
     own.is_none_or(|own| own.as_bytes() != origin.as_bytes()).then(|| origin.clone())
 }
 
-/// Methods as the preflight of each endpoint lists them.
+/// The methods that an endpoint's preflight response lists.
 pub(crate) const POST: &str = "POST, OPTIONS";
 /// See [`POST`].
 pub(crate) const GET: &str = "GET, HEAD, OPTIONS";

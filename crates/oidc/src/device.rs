@@ -1,8 +1,8 @@
-//! Devices without a browser (RFC 8628): a television asks for codes, and its person enters one of them elsewhere.
+//! The device authorization grant (RFC 8628), for devices without a browser.
 //!
-//! The device gets its codes by an [`authorization`] request. The short one is entered at a [`page`] that leads into a
-//! login like any other, but for two things: consent is always asked for, because whoever holds the device need not be
-//! who entered its code; and the outcome is noted for the device, which asks for it ([`crate::grants::device_code`]).
+//! The device gets its codes from an [`authorization`] request. The user enters the user code on a [`page`] that starts
+//! an ordinary login, with two differences: consent is always required, because the device may belong to someone else,
+//! and the result is stored for the device to poll ([`crate::grants::device_code`]).
 
 pub(crate) mod authorization;
 mod codes;
@@ -15,17 +15,18 @@ use keyraft_model::{Client, client_attribute};
 
 pub(crate) use codes::DeviceCode;
 
-/// Whether a client's devices may ask.
+/// Whether the client may use the device grant.
 pub(crate) fn is_allowed(client: &Client) -> bool {
     client.is_attribute(client_attribute::OAUTH2_DEVICE_AUTHORIZATION_GRANT_ENABLED)
 }
 
-/// The address where a person who said yes reads how it ended.
+/// Returns the URL of the status page after the user approved.
 pub(crate) fn approved(browser: &Browser, waited: bool) -> String {
     page::ended_at(&browser.origin.issuer(&browser.realm.realm), (!waited).then_some("expired_token"))
 }
 
-/// The same for a login that came to no good end. Only of a person's own no the device is told: he may begin anew.
+/// Returns the URL of the status page after an aborted login. Only an explicit denial reaches the device; otherwise the
+/// user may try again.
 pub(crate) async fn refuse(
     core: &Core,
     browser: &Browser,

@@ -1,4 +1,5 @@
-//! Walks the realm's direct-grant flow: the same engine as a browser's login, asked by a form instead of pages.
+//! Runs the realm's direct grant flow with the same interpreter as a browser login, answering steps from the request's
+//! parameters.
 
 use std::sync::Arc;
 
@@ -24,12 +25,12 @@ use crate::{
     tokens::GrantedScopes,
 };
 
-/// Who presented the credentials, and how well he proved it.
+/// The user that a direct grant authenticated.
 pub(crate) struct Proven {
     pub(crate) user: Arc<UserRecord>,
     /// The level of authentication; 1 if the flow has no levels.
     pub(crate) level: i64,
-    /// What the session notes of it.
+    /// The notes for the session.
     pub(crate) notes: Notes,
     session_limits: Vec<SessionLimits>,
 }
@@ -64,19 +65,19 @@ impl Proven {
     }
 }
 
-/// Finds out who presents these credentials, by the flow of the client or the realm. The last attempt that was right is
-/// left in `attempt`, whatever comes of it.
+/// Authenticates the user with the client's or the realm's flow. The last successful attempt is left in `attempt`,
+/// whatever the result.
 ///
 /// # Errors
 ///
-/// What is missing or wrong; an unknown user and a wrong password are the same in words and time.
+/// The missing or wrong credential. An unknown user and a wrong password have the same response and timing.
 pub(crate) async fn authenticate(
     request: Redemption<'_>,
     attempt: &mut RightAttempt,
 ) -> Result<Proven, GrantError> {
     let realm = &request.asked.realm;
     let roles = request.oidc.core.roles_of_conditions(realm).await?;
-    // Else this grant would be the way around the second factor that the client's minimum stands for.
+    // Otherwise this grant would bypass the second factor that the client's minimum level requires.
     let level = acr::minimum(&realm.realm, &request.client.client);
     let mut walk =
         Walk { request, roles, level, attempt, person: Person::default(), progress: Progress::default() };
@@ -120,8 +121,8 @@ fn otp<'a>(request: &Redemption<'a>) -> &'a str {
     request.params.standard("totp").or_else(|| request.params.standard("otp")).unwrap_or_default()
 }
 
-/// The flow of the client's own, else the realm's. A client's that is gone is named all the same, and refuses: the
-/// realm's might ask for less.
+/// Returns the client's flow override, or else the realm's flow. An override that no longer exists fails, because the
+/// realm's flow might require less.
 fn flow_alias<'a>(request: &Redemption<'a>, flows: Flows<'a>) -> &'a str {
     let own = request.client.client.authentication_flow_binding_overrides.get("direct_grant");
     match own.filter(|id| !id.is_empty()) {
@@ -130,7 +131,7 @@ fn flow_alias<'a>(request: &Redemption<'a>, flows: Flows<'a>) -> &'a str {
     }
 }
 
-/// A flow that cannot be walked is our fault and no word about the credentials.
+/// Maps a flow failure to a grant error. A broken flow is an internal error, not wrong credentials.
 fn refused(refusal: &Refusal, flow: &str) -> GrantError {
     if let Refusal::Broken(_) = refusal {
         return Error::Internal(format!("the direct-grant flow {flow:?} is missing or broken")).into();
@@ -144,7 +145,7 @@ fn refused(refusal: &Refusal, flow: &str) -> GrantError {
     }
 }
 
-/// A credential that cannot be checked has its own event; to a stranger it must not show that there is one.
+/// Reports an uncheckable credential as wrong credentials, so as not to reveal that it exists. It has its own event.
 fn unchecked(error: Error) -> GrantError {
     if matches!(error, Error::Invalid { .. }) { GrantError::Credentials } else { error.into() }
 }
@@ -169,7 +170,7 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     fn step(&self, alias: &str) -> Result<Step, Refusal> {
-        // A scope that the client may not have was refused before.
+        // A scope that the client may not request was rejected earlier.
         let asked = self.request.requested_scopes();
         let scopes: Vec<&str> =
             asked.iter().flat_map(GrantedScopes::iter).map(|scope| scope.name.as_str()).collect();
@@ -187,7 +188,7 @@ impl Walk<'_> {
         flow::next(alias, &self.progress, &facts)
     }
 
-    /// Looks at what the request brings for one step; the kind of credential that it was.
+    /// Answers one step from the request's parameters and returns the credential type.
     async fn ask(&mut self, authenticator: Authenticator) -> Result<&'static str, GrantError> {
         if authenticator != Authenticator::DirectOtp {
             self.attempt.settle(&self.request.oidc.core.sessions).await?;
@@ -197,7 +198,7 @@ impl Walk<'_> {
             Authenticator::DirectPassword => self.password().await.map(|()| credential_type::PASSWORD),
             Authenticator::DirectOtp => self.code().await.map(|()| credential_type::OTP),
             other => {
-                tracing::warn!(?other, "the direct-grant flow asks for what a form cannot give");
+                tracing::warn!(?other, "the direct grant flow has a step that a token request cannot answer");
                 Err(GrantError::Credentials)
             }
         }
@@ -207,12 +208,12 @@ impl Walk<'_> {
         let Redemption { oidc, asked, params, about, .. } = self.request;
         let name = params.get("username").ok_or(GrantError::UsernameMissing)?;
         name.clone_into(&mut self.person.name);
-        // Blanks around a name are a person's slip on a page; a program that sends them means another name.
+        // Unlike on a login page, whitespace is not trimmed: from a program it means another username.
         if name.trim() == name {
             self.person.user = oidc.core.find_user(&asked.realm, name).await?;
         }
         if let Some(user) = &self.person.user {
-            // Nobody sets it twice: a flow asks for the name once.
+            // It is set only once, because a flow asks for the username once.
             let _ = about.set(user.user.id.clone());
             self.person.credentials = oidc.core.credentials(&asked.realm.realm.id, &user.user.id).await?;
         }
@@ -229,19 +230,19 @@ impl Walk<'_> {
             .await
             .map_err(unchecked)?
         {
-            Proof::Right(attempt) => {
+            Proof::Valid(attempt) => {
                 *self.attempt = attempt;
-                // Only who knows the password learns that the account is disabled.
+                // A disabled account is revealed only after a correct password.
                 if user.is_some_and(|user| self.request.is_eligible(user)) {
                     Ok(())
                 } else {
                     Err(GrantError::AccountDisabled)
                 }
             }
-            Proof::Wrong | Proof::Locked if user.is_some_and(|user| !self.request.is_eligible(user)) => {
+            Proof::Invalid | Proof::Locked if user.is_some_and(|user| !self.request.is_eligible(user)) => {
                 Err(GrantError::CredentialsOfDisabled)
             }
-            Proof::Wrong | Proof::Locked => Err(GrantError::Credentials),
+            Proof::Invalid | Proof::Locked => Err(GrantError::Credentials),
         }
     }
 
@@ -259,11 +260,11 @@ impl Walk<'_> {
             .await
             .map_err(unchecked)?
         {
-            Proof::Right(attempt) => {
+            Proof::Valid(attempt) => {
                 *self.attempt = attempt;
                 Ok(())
             }
-            Proof::Wrong | Proof::Locked => Err(GrantError::Credentials),
+            Proof::Invalid | Proof::Locked => Err(GrantError::Credentials),
         }
     }
 
@@ -290,12 +291,12 @@ impl Walk<'_> {
     }
 }
 
-/// Whether a browser's login would ask this person for something first: there is no page here to ask on.
+/// Whether a browser login would require an action first, which a direct grant cannot perform.
 fn is_incomplete(request: &Redemption<'_>, user: &UserRecord, has_expired: bool) -> bool {
     let realm = &request.asked.realm;
     let is_enabled =
         |alias: &str| realm.required_actions.iter().any(|action| action.alias == alias && action.enabled);
-    // Those that the realm has switched off too, as in Keycloak: a form cannot tell that they are settled.
+    // As in Keycloak, this includes actions that the realm has disabled.
     let is_due =
         !user.user.required_actions.is_empty() || (has_expired && is_enabled(action_id::UPDATE_PASSWORD));
     let is_unverified =
@@ -315,7 +316,7 @@ fn has_faults(request: &Redemption<'_>, user: &UserRecord) -> bool {
     let change = Change {
         editor: Editor::User,
         stored: Some(&values),
-        given: &values,
+        submitted: &values,
         username_editable: realm.realm.edit_username_allowed,
         email_as_username: realm.realm.registration_email_as_username,
         scopes: &scopes.unwrap_or_else(|_| Vec::new()),

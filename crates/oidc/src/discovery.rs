@@ -17,13 +17,13 @@ use crate::dpop;
 use crate::refusal::{Refusal, json};
 use crate::session_iframe::NEVER_STORED;
 
-/// The path of the root form: which document, of which realm.
+/// The path parameters of the root form.
 #[derive(Debug, Deserialize)]
 pub(crate) struct RootPath {
     provider: String,
 }
 
-/// The document of a realm.
+/// Serves a realm's discovery document.
 pub(crate) async fn document(asked: Asked) -> Response {
     let algorithms: Vec<&str> = Algorithm::ALL.iter().map(|algorithm| algorithm.as_str()).collect();
     let proofs = dpop::ALGORITHMS.map(Algorithm::as_str);
@@ -57,7 +57,7 @@ pub(crate) async fn document(asked: Asked) -> Response {
     }
 }
 
-/// The root form (RFC 8414 section 3.1): only for OAuth metadata, as in Keycloak.
+/// Serves the root form (RFC 8414 section 3.1), only for OAuth metadata as in Keycloak.
 pub(crate) async fn root(
     State(_): State<Oidc>,
     Path(path): Path<RootPath>,
@@ -70,7 +70,7 @@ pub(crate) async fn root(
     keyraft_web::failure::no_page(&headers, asked.id, "HTTP 404 Not Found")
 }
 
-/// A scope can keep itself out of the document.
+/// Whether a scope is listed; it can opt out with an attribute.
 fn is_listed(scope: &ClientScope) -> bool {
     scope.protocol.as_deref().is_none_or(|protocol| protocol == "openid-connect")
         && scope

@@ -1,5 +1,5 @@
-//! Proof of possession (RFC 9449): whoever asks for a token shows that he holds a key, and the token is good only beside
-//! a fresh proof by the same key. A token that was stolen alone is worth nothing.
+//! `DPoP` (RFC 9449): binds a token to a key, so that it is valid only with a fresh proof signed by that key and a
+//! stolen token is useless.
 
 use http::{HeaderName, Method};
 use keyraft_cluster::command::{OnceKey, OnceKind};
@@ -13,14 +13,14 @@ use crate::Oidc;
 use crate::asked::Asked;
 use crate::tokens::verify::Token;
 
-/// Seconds that a proof is good for.
+/// The lifetime of a proof, in seconds.
 const LIFETIME_SECS: i64 = 10;
-/// How far the client's clock may be off.
+/// The allowed clock skew.
 const SKEW_SECS: i64 = 15;
 
 const HEADER: HeaderName = HeaderName::from_static("dpop");
 
-/// Algorithms of proofs: asymmetric ones, for the key stands in the proof (RFC 9449 section 4.2).
+/// The algorithms of proofs. They are asymmetric, because the proof contains the key (RFC 9449 section 4.2).
 pub(crate) const ALGORITHMS: [Algorithm; 10] = [
     Algorithm::PS384,
     Algorithm::RS384,
@@ -34,58 +34,58 @@ pub(crate) const ALGORITHMS: [Algorithm; 10] = [
     Algorithm::RS512,
 ];
 
-/// Why a proof proves nothing.
+/// An invalid or missing proof.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProofError {
-    /// None came, and one is due.
+    /// A required proof is missing.
     #[error("DPoP proof is missing")]
     Missing,
-    /// Two headers, or no signed token.
+    /// The header is repeated or is not a signed JWT.
     #[error("DPoP header verification failure")]
     Malformed,
-    /// Another kind of token.
+    /// The `typ` header is wrong.
     #[error("Invalid or missing type in DPoP header: {0}")]
     Type(String),
-    /// One without a key in it, which would have to be symmetric.
+    /// The algorithm is unsupported or symmetric.
     #[error("Unsupported DPoP algorithm: {0}")]
     Algorithm(String),
-    /// Nobody knows whose it is.
+    /// The header has no key.
     #[error("No JWK in DPoP header")]
     NoKey,
-    /// A private key in a proof is one that everybody has now.
+    /// The header's key contains private key material.
     #[error("Private key material must not be present in DPoP JWK")]
     PrivateKey,
-    /// Its key did not sign it, or is none.
+    /// The signature or the key is invalid.
     #[error("DPoP verification failure: Invalid token signature")]
     Signature,
-    /// It lacks a claim.
+    /// A required claim is missing.
     #[error("DPoP mandatory claims are missing")]
     Incomplete,
-    /// It is for another request.
+    /// The proof is for another HTTP method.
     #[error("DPoP HTTP method mismatch")]
     Method,
-    /// It is for another address.
+    /// The proof is for another URL.
     #[error("DPoP HTTP URL mismatch")]
     Address,
-    /// Too old, or of the future.
+    /// The proof has expired or is not valid yet.
     #[error("DPoP proof is not active")]
     NotActive,
-    /// It came before.
+    /// The proof was replayed.
     #[error("DPoP proof has already been used")]
     Reused,
-    /// The token is another key's.
+    /// The token is bound to another key.
     #[error("DPoP proof and token binding verification failed")]
     OtherKey,
-    /// The token in the request's form is another key's.
+    /// The token in the request's form is bound to another key.
     #[error("DPoP confirmation doesn't match DPoP proof")]
     Unconfirmed,
-    /// Something behind us failed.
+    /// An internal error.
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
 }
 
-/// The key that a request's proof is by, as its thumbprint (RFC 7638); none without a proof. `token` is the access token
-/// that stands beside it.
+/// Verifies the request's proof and returns its key thumbprint (RFC 7638); `None` without a proof. `token` is the
+/// accompanying access token.
 ///
 /// # Errors
 ///
@@ -106,7 +106,7 @@ pub(crate) async fn proof(
     proof_at(oidc, asked, method, addresses, token).await
 }
 
-/// As [`proof`], for any resource of this server; `addresses` are those that it goes by.
+/// Like [`proof`] for any resource of this server; `urls` are the resource's URLs.
 ///
 /// # Errors
 ///
@@ -157,7 +157,7 @@ pub(crate) async fn proof_at(
     Ok(Some(thumbprint))
 }
 
-/// The claims of a proof that the key in its own header signed, with that key's thumbprint.
+/// Verifies a proof with the key in its header and returns the key's thumbprint and the claims.
 fn signed(proof: &str) -> Result<(String, Map<String, Value>), ProofError> {
     let unverified = jose::decode_unverified(proof).map_err(|_| ProofError::Malformed)?;
     let header = &unverified.header;
@@ -177,7 +177,7 @@ fn signed(proof: &str) -> Result<(String, Map<String, Value>), ProofError> {
     Ok((thumbprint, verified.claims))
 }
 
-/// Whether two addresses are the same, whatever their query and however they are spelt (RFC 9449 section 4.3).
+/// Whether two URLs are equal after normalization, ignoring their query (RFC 9449 section 4.3).
 fn is_same(claimed: &str, own: &str) -> bool {
     let plain = |text: &str| {
         let mut url = Url::parse(text).ok()?;
@@ -188,7 +188,7 @@ fn is_same(claimed: &str, own: &str) -> bool {
     plain(claimed).is_some_and(|claimed| Some(claimed) == plain(own))
 }
 
-/// Checks that a bound token is presented by whoever holds its key.
+/// Checks that the request proves possession of a bound token's key.
 ///
 /// # Errors
 ///
@@ -204,7 +204,7 @@ pub(crate) async fn check_holder(
     if token.key() == Some(&proven) { Ok(()) } else { Err(ProofError::OtherKey) }
 }
 
-/// Checks that a token in a request's form, if it is bound, is so to the key that the request proved.
+/// Checks that a token in the request's form, if it is bound, is bound to the proof's key.
 ///
 /// # Errors
 ///

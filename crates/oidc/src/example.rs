@@ -1,5 +1,5 @@
-//! What tokens of a user at a client would say: for administrators who look what their scopes and mappers do. Nothing
-//! is signed, and no session is started.
+//! Generates example claims, so that administrators can preview scopes and mappers. Nothing is signed, and no session
+//! is started.
 
 use std::sync::Arc;
 
@@ -11,35 +11,35 @@ use serde_json::Value;
 use crate::Oidc;
 use crate::tokens::{AccessTokenType, GrantedScopes, Hashes, Moment, Subject, TokenBuilder};
 
-/// Which of them to show.
+/// The kind of example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Example {
     /// The access token.
     AccessToken,
     /// The ID token.
     IdToken,
-    /// The answer of the userinfo endpoint.
+    /// The userinfo response.
     UserInfo,
 }
 
-/// For whom at which client.
+/// The user and client of an example.
 #[derive(Clone, Copy, Debug)]
 pub struct Case<'a> {
     /// The realm.
     pub realm: &'a Arc<RealmView>,
-    /// Its issuer.
+    /// The realm's issuer.
     pub issuer: &'a str,
-    /// The server's base URL for it.
+    /// The server's base URL for this realm.
     pub base_url: &'a str,
     /// The client.
     pub client: &'a Arc<ClientView>,
     /// The user.
     pub user: &'a UserRecord,
-    /// The `scope` that the client would ask for.
+    /// The requested `scope`.
     pub scope: Option<&'a str>,
 }
 
-/// The claims.
+/// Returns the example claims.
 ///
 /// # Errors
 ///

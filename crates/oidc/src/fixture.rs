@@ -9,7 +9,7 @@ use keyraft_core::{ClientView, RealmView, UserRecord};
 use keyraft_model::{Client, ClientScope, Group, ProtocolMapper, Realm, Role, RoleId, User};
 use serde_json::{Value, json};
 
-/// A mapper with its claim in every token but a lightweight one.
+/// Returns a mapper that applies to every token except lightweight ones.
 #[expect(clippy::needless_pass_by_value, reason = "reads better at its callers' `json!`")]
 pub(crate) fn mapper(kind: &str, config: Value) -> ProtocolMapper {
     let mut all = json!({
@@ -32,7 +32,7 @@ fn attribute(name: &str, claim: &str) -> ProtocolMapper {
     mapper("oidc-usermodel-attribute-mapper", json!({ "user.attribute": name, "claim.name": claim }))
 }
 
-/// Without a claim in ID tokens and userinfo.
+/// Returns a mapper that does not apply to ID tokens and userinfo.
 fn access_only(kind: &str, config: &Value) -> ProtocolMapper {
     let mut mapper = mapper(kind, config.clone());
     mapper.config.shift_remove("id.token.claim");
@@ -139,7 +139,7 @@ pub(crate) fn roles() -> Vec<Role> {
     ]
 }
 
-/// The realm `tok`: everybody holds its default roles.
+/// The realm `tok`, in which every user has the default roles.
 pub(crate) fn realm() -> Arc<RealmView> {
     let mut staff = Group { id: "staff".into(), name: "staff".into(), ..Group::default() };
     staff.attributes.insert("nickname".into(), vec!["crew".into()]);

@@ -1,4 +1,4 @@
-//! The grants: each turns what a client brings into an [`Authorization`](crate::tokens::issue::Authorization).
+//! The grants, each of which turns a token request into an [`Authorization`](crate::tokens::issue::Authorization).
 
 pub mod authorization_code;
 pub mod client_credentials;
@@ -22,30 +22,30 @@ use crate::refusal::Refusal;
 use crate::tokens::{GrantedScopes, InvalidScope};
 use token_exchange::ExchangeError;
 
-/// What a grant works with: an authenticated client and its request.
+/// The input of a grant: an authenticated client and its request.
 #[derive(Clone, Copy, Debug)]
 pub struct Redemption<'a> {
-    /// The server.
+    /// The OpenID Connect service.
     pub oidc: &'a Oidc,
-    /// The request's surroundings.
+    /// The realm and the HTTP request.
     pub asked: &'a Asked,
-    /// Who asks.
+    /// The authenticated client.
     pub client: &'a Arc<ClientView>,
-    /// What he sent.
+    /// The request's parameters.
     pub params: &'a Params,
-    /// Thumbprint of the key that the request's proof is by.
+    /// The thumbprint of the key of the request's `DPoP` proof.
     pub key: Option<&'a str>,
-    /// Whom it is about, once that is known: for the event, also when nothing is redeemed.
+    /// The user, once known, for the event. It is set even if the grant fails.
     pub about: &'a OnceLock<UserId>,
 }
 
-/// Why a grant is not redeemed. The texts are those that clients hear.
+/// A failure to redeem a grant. The messages are sent to the client.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the texts say it")]
+#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum GrantError {
     #[error("Missing parameter: code")]
     CodeMissing,
-    /// Unknown, expired, burnt or redeemed before: nobody learns which.
+    /// The code is unknown, expired, invalidated or already redeemed; the response does not say which.
     #[error("Code not valid")]
     CodeNotValid,
     #[error("Auth error: Found different client_id in clientSession")]
@@ -94,13 +94,13 @@ pub enum GrantError {
     UsernameMissing,
     #[error("Invalid user credentials")]
     Credentials,
-    /// The same to whoever asks: only the event says more.
+    /// The user is disabled. Only the event differs from wrong credentials.
     #[error("Invalid user credentials")]
     CredentialsOfDisabled,
     /// The flow has an authenticator that this release does not run; the event names it.
     #[error("Invalid user credentials")]
     StepNotBuilt(String),
-    /// The same of a required action of the user.
+    /// The user has a required action that this release does not run; the event names it.
     #[error("Account is not fully set up")]
     ActionNotBuilt(String),
     #[error("Account disabled")]
@@ -123,7 +123,7 @@ pub enum GrantError {
     DeviceGrantOff,
     #[error("Missing parameter: device_code")]
     DeviceCodeMissing,
-    /// Unknown, or told before what was decided.
+    /// The device code is unknown, or its result was already delivered.
     #[error("Device code not valid")]
     DeviceCodeNotValid,
     #[error("unauthorized client")]
@@ -148,12 +148,12 @@ pub enum GrantError {
     Exchange(#[from] ExchangeError),
     #[error(transparent)]
     Scope(#[from] InvalidScope),
-    #[error("something behind us failed")]
+    #[error("internal error")]
     Failure(#[from] keyraft_core::Error),
 }
 
 impl GrantError {
-    /// What the client hears: RFC 6749 section 5.2, with Keycloak's statuses.
+    /// Returns the error response: RFC 6749 section 5.2, with Keycloak's statuses.
     pub fn refusal(&self) -> Refusal {
         let code = match self {
             Self::CodeMissing
@@ -220,7 +220,7 @@ impl GrantError {
 }
 
 impl<'a> Redemption<'a> {
-    /// The scope that the request asks for, if the client may.
+    /// Returns the requested scopes, if the client may request them.
     ///
     /// # Errors
     ///
@@ -229,7 +229,7 @@ impl<'a> Redemption<'a> {
         GrantedScopes::request(&self.asked.realm, self.client, self.params.standard("scope"))
     }
 
-    /// The user of that row, if he may have tokens.
+    /// Returns the user with this id, if they may get tokens.
     async fn enabled_user(&self, id: &keyraft_model::UserId) -> Result<Arc<UserRecord>, GrantError> {
         let user = self.oidc.core.user(&self.asked.realm, id).await?;
         user.filter(|user| self.is_eligible(user)).ok_or(GrantError::UserDisabled)

@@ -1,4 +1,4 @@
-//! Signing an administrator's browser in as somebody else.
+//! Signs an administrator's browser in as another user.
 
 use keyraft_core::{
     Error, RealmView, UserRecord,

@@ -1,7 +1,7 @@
 //! `POST /realms/{realm}/protocol/openid-connect/token/introspect` (RFC 7662).
 //!
-//! A confidential client asks what a token is worth now. It hears about tokens that are addressed to it (`aud`);
-//! about all others, and about everything that is no token, it hears the same: not active.
+//! A confidential client can introspect tokens whose `aud` includes it. Every other token, and anything that is not a
+//! token, is reported as not active.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ use crate::{
     told::event,
 };
 
-/// Why a question is not answered.
+/// An error of the introspection endpoint.
 #[derive(Debug, thiserror::Error)]
 enum IntrospectionError {
     #[error("https is required")]
@@ -67,7 +67,7 @@ impl IntrospectionError {
         match self {
             Self::Plain => Refusal::https_required(),
             Self::RealmDisabled => Refusal::realm_disabled(),
-            // This endpoint has words of its own for a wrong proof.
+            // This endpoint has its own error for wrong client credentials.
             Self::Client(ClientAuthError::WrongProof | ClientAuthError::WrongMethod(_)) => Refusal::new(
                 StatusCode::UNAUTHORIZED,
                 ErrorCode::InvalidClient,
@@ -96,7 +96,7 @@ impl IntrospectionError {
 const NO_CACHE: HeaderValue = HeaderValue::from_static("no-cache");
 const INACTIVE: &str = r#"{"active":false}"#;
 
-/// Answers an introspection request.
+/// Handles an introspection request.
 pub(crate) async fn introspect(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
     let params = Params::new(form.into_pairs());
     let answer = answer(&oidc, &asked, &params).await;
@@ -111,7 +111,7 @@ pub(crate) async fn introspect(State(oidc): State<Oidc>, asked: Asked, Form(form
     }
 }
 
-/// Leaves the event, where somebody reads such events: there are more of them than of all others.
+/// Emits the event only if something consumes it, because these events outnumber all others.
 fn tell(oidc: &Oidc, asked: &Asked, params: &Params, answer: &Result<Option<Vec<u8>>, IntrospectionError>) {
     let error = match answer {
         Err(IntrospectionError::Policy(violation)) => {
@@ -137,7 +137,7 @@ fn tell(oidc: &Oidc, asked: &Asked, params: &Params, answer: &Result<Option<Vec<
     oidc.core.events.passed(&asked.realm.realm, kind, event);
 }
 
-/// The answer's text; nothing for a token that is not active, for this client or at all.
+/// Returns the response body; `None` if the token is not active, at all or for this client.
 async fn answer(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Option<Vec<u8>>, IntrospectionError> {
     if !asked.is_secure_enough() {
         return Err(IntrospectionError::Plain);
@@ -156,7 +156,7 @@ async fn answer(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Option<Ve
     let kinds: &[Kind] = match params.get("token_type_hint") {
         None | Some("access_token") => &[Kind::Access, Kind::BoundAccess, Kind::Id, Kind::Refresh],
         Some("refresh_token") => &[Kind::Refresh],
-        // None is ever issued (UMA 2.0 section 5).
+        // This server never issues one (UMA 2.0 section 5).
         Some("requesting_party_token") => &[],
         Some(_) => return Err(IntrospectionError::TokenType),
     };
@@ -188,7 +188,7 @@ struct Question<'a> {
 }
 
 impl Question<'_> {
-    /// Whether a refresh token was used as often as a realm that revokes them allows.
+    /// Whether a refresh token has reached the realm's reuse limit.
     fn is_spent(&self) -> bool {
         let (realm, jti) = (&self.asked.realm.realm, self.token.text("jti").unwrap_or_default());
         let held =
@@ -203,7 +203,7 @@ impl Question<'_> {
         if is_refresh_token && (self.token.text("azp") != Some(client_id) || self.is_spent()) {
             return Ok(None);
         }
-        // Asked by itself: an access token's `scope` need not show it.
+        // Checked separately, because an access token's `scope` may omit it.
         let may_be_offline = || {
             GrantedScopes::of(&self.asked.realm, &self.live.client, Some("offline_access"))
                 .permitted(&self.asked.realm, &self.live.user)
@@ -246,7 +246,7 @@ impl Question<'_> {
             .map_err(|error| keyraft_core::Error::Internal(error.to_string()))
     }
 
-    /// A token that names its audience is for nobody else, whomever mappers would add now.
+    /// Whether the client is in the audience. A token's own `aud` takes precedence over what mappers would add now.
     fn is_for_client(&self, mapped: &Claims<'_>) -> bool {
         let (client_id, named) = (self.client.client.client_id.as_str(), self.token.texts("aud"));
         if named.is_empty() {
@@ -256,7 +256,8 @@ impl Question<'_> {
         }
     }
 
-    /// Takes out the audiences that an exchange left out, and their roles: a gateway that asks for others believes `aud`.
+    /// Removes the audiences that an exchange excluded, and their roles, because a gateway that introspects for others
+    /// trusts `aud`.
     fn keep_narrow(&self, mapped: &mut Claims<'_>) {
         let named = self.token.texts("aud");
         if !self.token.is_exchanged() || self.token.is_lightweight() || named.is_empty() {
@@ -268,7 +269,7 @@ impl Question<'_> {
         mapped.client_roles.retain(|(client, _)| !added.iter().any(|added| added == client));
     }
 
-    /// What the token itself says; everything else is worked out anew.
+    /// Returns the claims that come from the token itself; all others are computed again.
     fn claims(&self) -> Claims<'_> {
         let text = |name| self.token.text(name).map(Into::into);
         Claims {
@@ -290,7 +291,7 @@ impl Question<'_> {
         }
     }
 
-    /// The claims once more as a signed token, for a client that may ask for that and does.
+    /// Whether the client may and does request the claims as a signed JWT too.
     fn wants_jwt(&self) -> bool {
         let may = self.client.client.is_attribute(client_attribute::INTROSPECTION_JWT_CLAIM_ENABLED);
         let accept = self.asked.headers.get_all(header::ACCEPT).iter().filter_map(|line| line.to_str().ok());

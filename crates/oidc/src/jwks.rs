@@ -9,14 +9,14 @@ use crate::asked::Asked;
 use crate::cors::Cors;
 use crate::refusal::json;
 
-/// The key set. It is everybody's, and holds the key that the realm's next token is signed with: who reads it first
-/// and keeps it must not refuse that token.
+/// Serves the public key set. It always contains the key that signs the realm's next token, so a client that caches it
+/// does not reject that token.
 pub(crate) async fn certs(State(oidc): State<Oidc>, asked: Asked) -> Response {
     let algorithm = asked.realm.realm.default_signature_algorithm.parse().unwrap_or(Algorithm::RS256);
     let keys = match oidc.core.with_signing_key(&asked.realm, algorithm).await {
         Ok(realm) => realm.keys.key_set(),
         Err(error) => {
-            tracing::warn!(%error, realm = %asked.realm.realm.realm, "the realm has no key that signs");
+            tracing::warn!(%error, realm = %asked.realm.realm.realm, "the realm has no active signing key");
             asked.realm.keys.key_set()
         }
     };

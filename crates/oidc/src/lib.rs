@@ -1,9 +1,8 @@
 //! OAuth 2 and OpenID Connect: endpoints, grants, tokens, logout.
 //!
-//! Every endpoint reads what was [`Asked`](asked::Asked), and answers in phases that are the same for all of its
-//! requests; its error type maps exhaustively to what the protocol says. Tokens are made in one place
-//! ([`tokens::issue`]) and accepted at one door ([`tokens::verify`]). This room knows neither SQL nor raft, and
-//! leaves everything between the request of a browser and a known person to `login`.
+//! Every endpoint extracts a [`RealmRequest`](realm_request::RealmRequest) and runs fixed phases; its error type maps
+//! exhaustively to the protocol's errors. Tokens are issued in one place ([`tokens::issue`]) and verified in one place
+//! ([`tokens::verify`]). This crate contains no SQL or Raft code, and leaves user authentication to `login`.
 
 mod acr;
 pub mod asked;
@@ -65,30 +64,30 @@ use tokens::{Plans, Sources};
 pub use authorize::OpenIdConnect;
 pub use router::router;
 
-/// Ids of service accounts that are kept.
+/// The maximum number of cached service account ids.
 const MAX_SERVICE_ACCOUNTS: usize = 10_000;
 
-/// What the endpoints share. Cheap to clone: one for the whole server.
+/// The state that the endpoints share: one per server, and cheap to clone.
 #[derive(Clone)]
 pub struct Oidc(Arc<Parts>);
 
 /// See [`Oidc`].
 pub struct Parts {
-    /// Operations on identities.
+    /// The operations on identities.
     pub core: Core,
-    /// Where browsers sign in.
+    /// The login service.
     pub login: Login,
-    /// Compiled mappers.
+    /// The compiled mappers.
     pub plans: Plans,
-    /// Signatures that were found good.
+    /// The cache of verified signatures.
     pub signatures: Signatures,
-    /// Keys that clients publish.
+    /// The cache of clients' public keys.
     client_keys: ClientKeys,
     service_accounts: Cache<(RealmId, ClientUuid), UserId>,
 }
 
 impl Oidc {
-    /// Over `core`; `login` must answer for [`OpenIdConnect`].
+    /// Creates the service. `login` must use the [`OpenIdConnect`] protocol.
     pub fn new(core: Core, login: Login) -> Self {
         Self(Arc::new(Parts {
             core,
@@ -100,8 +99,8 @@ impl Oidc {
         }))
     }
 
-    /// The service account of a client. Its id is remembered; the account itself is read each time, so that one
-    /// which is gone or another's is looked for anew.
+    /// Returns a client's service account. Only its id is cached, so an account that was deleted or reassigned is
+    /// looked up again.
     pub(crate) async fn service_account(
         &self,
         realm: &RealmView,
@@ -123,7 +122,7 @@ impl Oidc {
 }
 
 impl Parts {
-    /// What tokens are made from.
+    /// Returns the dependencies for building tokens.
     pub(crate) fn sources(&self) -> Sources<'_> {
         Sources { core: &self.core, plans: &self.plans }
     }

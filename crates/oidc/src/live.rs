@@ -1,7 +1,8 @@
-//! Whether an access token still counts: nobody is disabled, nothing was revoked or withdrawn, its session lives.
+//! Checks that an access token is still valid: nothing is disabled or revoked, consent stands, and its session is
+//! active.
 //!
-//! Everything is looked up as it stands now. A token's claims say only where to look; the user is the session's,
-//! whatever the token's `sub` says.
+//! Everything is checked against the current state, and the claims only say where to look. The user comes from the
+//! session, regardless of `sub`.
 
 use std::sync::Arc;
 
@@ -18,21 +19,21 @@ use crate::tokens::GrantedScopes;
 use crate::tokens::issue::not_before;
 use crate::tokens::verify::Token;
 
-/// Those behind a token that counts.
+/// The client, user and session of a valid token.
 #[derive(Clone, Debug)]
 pub(crate) struct Live {
-    /// The client that it was issued to.
+    /// The client that the token was issued to.
     pub client: Arc<ClientView>,
-    /// Whom it speaks of.
+    /// The token's user.
     pub user: Arc<UserRecord>,
-    /// Its session; none for a client's own token.
+    /// The token's session; `None` for a service account's token without one.
     pub session: Option<Arc<UserSession>>,
 }
 
-/// Why a token does not count any more. The texts are those of challenges.
+/// The reason why a token is no longer valid. The messages are sent in `WWW-Authenticate`.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Dead {
-    /// Revoked, from before a `notBefore`, of a client that is gone, or no longer covered by the user's consent.
+    /// The token is revoked, predates a `notBefore`, belongs to a deleted client or is no longer covered by consent.
     #[error("Token verification failed")]
     Revoked,
     /// The realm is disabled.
@@ -44,10 +45,10 @@ pub(crate) enum Dead {
     /// The user is disabled, directly or through an organization or a federation provider.
     #[error("User disabled")]
     UserDisabled,
-    /// The session ended, or the client's part in it.
+    /// The session or the client session has ended.
     #[error("user_session_not_found")]
     NoSession,
-    /// It cannot be known now.
+    /// An internal error.
     #[error("something behind us failed")]
     Failure(#[from] Error),
 }
@@ -66,7 +67,7 @@ impl From<Ineligible> for Dead {
     }
 }
 
-/// Finds out whether a token counts.
+/// Checks that a token is still valid.
 ///
 /// # Errors
 ///
@@ -89,7 +90,7 @@ pub(crate) async fn check(
             let session = find(oidc, realm, view, (&client, token, sid)).await?;
             (oidc.core.user(realm, &session.user).await?, Some(session))
         }
-        // An exchange hands a service account's token on to another client; its `sub` was written here.
+        // An exchange passed a service account's token to another client; this server wrote its `sub`.
         None if token.is_exchanged() => {
             let id = UserId::from(token.text("sub").unwrap_or_default());
             (oidc.core.user(realm, &id).await?, None)
@@ -128,7 +129,7 @@ fn has_consent(realm: &RealmView, client: &ClientView, user: &UserRecord, token:
     (given.is_some() || !token.is_exchanged()) && !consent_screen::is_missing(&asked, given)
 }
 
-/// The session of a token, with the client still in it since before the token was issued.
+/// Returns the token's session, whose client session must predate the token.
 async fn find(
     oidc: &Oidc,
     realm: &RealmView,
@@ -143,7 +144,7 @@ async fn find(
     };
     let mut session = None;
     for kind in kinds {
-        // Most are in memory, and the view at hand shows them.
+        // Most sessions are in memory and visible in the current view.
         session = match sessions::find_in(view, realm, sid, *kind) {
             None => oidc.core.sessions.find(realm, sid, *kind).await?,
             found => found,
@@ -162,14 +163,14 @@ async fn find(
     if is_alive && token.issued() >= held.started.secs() { Ok(session) } else { Err(Dead::NoSession) }
 }
 
-/// Whether a revocation of that token may have been lost with the disks that held it: one issued before the present
-/// epoch began counts no more. Refresh tokens bring the client a new one.
+/// Whether the token predates the current epoch, so that its revocation may have been lost with the old log. The client
+/// can get a new one with its refresh token.
 fn is_of_lost_epoch(view: &View, token: &Token) -> bool {
     matches!(token.text("typ"), Some("Bearer" | "bearer" | "DPoP"))
         && view.epoch_began().is_some_and(|began| token.issued() <= began.secs())
 }
 
-/// A token without a session is a client's own: the user is its service account and nobody else.
+/// Returns the user of a token without a session, which can only be the client's service account.
 async fn own_account(
     oidc: &Oidc,
     realm: &RealmView,
@@ -181,7 +182,7 @@ async fn own_account(
     }
     let user = oidc.service_account(realm, &client.client.id).await?;
     let is_his = |user: &Arc<UserRecord>| match token.text("sub") {
-        // A pairwise subject does not say whose it is, but an account that was made later is another one.
+        // A pairwise subject does not identify the user, but an account created after the token must be another one.
         Some(sub) if pairwise::is_subject(sub) => user.user.created_timestamp / 1000 <= token.issued(),
         Some(sub) => sub == user.user.id.as_str(),
         None => true,

@@ -1,8 +1,8 @@
 //! `/realms/{realm}/protocol/openid-connect/logout` (OpenID Connect RP-Initiated Logout 1.0).
 //!
-//! A link alone signs nobody out: without an ID token of the very session the person is asked. Where the browser
-//! goes afterwards must be one of the client's post-logout redirect URIs, by the same matcher as everywhere. A
-//! form post with a refresh token is Keycloak's older way for applications without a browser.
+//! A link alone signs nobody out: without an ID token of that session, the user must confirm. The redirect must be one
+//! of the client's post-logout redirect URIs, checked by the usual matcher. A form with a refresh token is Keycloak's
+//! legacy logout for clients without a browser.
 
 mod confirm;
 mod finish;
@@ -33,22 +33,22 @@ use crate::{
 
 pub(crate) use confirm::{confirm, confirm_directly};
 
-/// Why nobody is signed out. All of it is shown on a page: a redirect URI that is not proven is none.
+/// An error of the logout endpoint. It is always shown on a page, because the redirect URI is not validated.
 #[derive(Debug, thiserror::Error)]
 enum LogoutError {
     #[error("post_logout_redirect_uri without a client")]
     HintMissing,
-    #[error("id_token_hint is none of ours")]
+    #[error("id_token_hint is invalid")]
     HintInvalid,
-    #[error("id_token_hint is of another client")]
+    #[error("id_token_hint was issued to another client")]
     HintOfOther,
-    #[error("post_logout_redirect_uri is none of the client's")]
+    #[error("post_logout_redirect_uri is not registered for this client")]
     RedirectUri { client_id: Option<String> },
-    #[error("the confirmation is of another session, or too old")]
+    #[error("the logout confirmation has expired or belongs to another session")]
     NotConfirmed,
     #[error("https is required")]
     Plain,
-    #[error("something behind us failed")]
+    #[error("internal error")]
     Failure(#[from] keyraft_core::Error),
 }
 
@@ -69,7 +69,7 @@ impl LogoutError {
         pages::error(asked, query, sentence)
     }
 
-    /// Leaves the event of a request that could not be followed.
+    /// Emits the error event.
     fn tell(&self, oidc: &Oidc, asked: &Asked, params: &Params) {
         let client_id = params.standard("client_id");
         let (word, client_id, detail) = match self {
@@ -93,16 +93,16 @@ const HINT_MISSING: &str = "Either the parameter 'client_id' or the parameter 'i
                             'post_logout_redirect_uri' is used.";
 const HINT_OF_OTHER: &str = "Parameter client_id is different than the client for which ID Token was issued.";
 
-/// What a request to sign out says, proven.
+/// A validated logout request.
 struct Wish {
     client: Option<Arc<ClientView>>,
-    /// Where to go then; may be used.
+    /// The validated post-logout redirect URI.
     next: Option<String>,
     state: Option<String>,
     hint: Option<Arc<Token>>,
 }
 
-/// A browser that wants to sign out, and who is signed in on it.
+/// The browser that signs out, and its session.
 struct Leaving<'a> {
     oidc: &'a Oidc,
     asked: &'a Asked,
@@ -112,15 +112,15 @@ struct Leaving<'a> {
     now: UnixMs,
 }
 
-/// Answers a link.
+/// Handles a logout request in the query.
 pub(crate) async fn get(State(oidc): State<Oidc>, asked: Asked, Query(query): Query) -> Response {
-    // In a link what is empty is not there, as in Keycloak; in a form it is.
+    // As in Keycloak, empty parameters count as absent in a query but not in a form.
     let pairs = query.clone().into_pairs().into_iter().filter(|(_, value)| !value.is_empty());
     let params = Params::new(pairs.collect());
     leave(&oidc, &asked, &query, &params).await
 }
 
-/// Answers a form: of a browser, or with a refresh token of an application.
+/// Handles a logout form from a browser or, with a refresh token, from a client.
 pub(crate) async fn post(
     State(oidc): State<Oidc>,
     asked: Asked,
@@ -144,8 +144,8 @@ async fn leave(oidc: &Oidc, asked: &Asked, query: &Fields, params: &Params) -> R
     }))
 }
 
-/// Where an identity provider above us would say that its session ended: none is configured, so no token of one
-/// can be read.
+/// Rejects a back-channel logout from an upstream identity provider: none is supported, so its token cannot be
+/// verified.
 pub(crate) async fn from_upstream(_: Asked, Form(form): Form) -> Response {
     let description = match form.get("logout_token") {
         None => "No logout token",
@@ -154,7 +154,7 @@ pub(crate) async fn from_upstream(_: Asked, Form(form): Form) -> Response {
     Refusal::bad_request(ErrorCode::InvalidRequest, description).into_response()
 }
 
-/// What Keycloak sends with every answer here.
+/// Adds the `Cache-Control` header that Keycloak sends with every response here.
 fn uncached(mut response: Response) -> Response {
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     response
@@ -173,11 +173,11 @@ async fn answer(
     let leaving = Leaving::find(oidc, asked, query).await?;
     let hinted = wish.hint.as_ref().and_then(|hint| hint.text("sid")).map(str::to_owned);
     match (&leaving.session, hinted) {
-        // The ID token is of this session, or nobody is signed in here: the token alone shows whose it is.
+        // The ID token belongs to this session, or the browser has none, so the token alone identifies the session.
         (Some(session), Some(sid)) if session.sid == sid => leaving.end(&wish, Some(sid)).await,
         (None, Some(sid)) => leaving.end(&wish, Some(sid)).await,
         (None, None) if wish.hint.is_some() || wish.next.is_some() => leaving.end(&wish, None).await,
-        // Neither the browser's session nor the other one ends unasked.
+        // Neither the browser's session nor the hinted one ends without confirmation.
         (Some(_), _) | (None, None) => leaving.ask(&wish).await,
     }
 }
@@ -215,8 +215,8 @@ impl Wish {
     }
 }
 
-/// Whether a client may send the browser there after signing out: `post.logout.redirect.uris`, where `+` (and
-/// nothing at all) means its redirect URIs and `-` nowhere.
+/// Whether a URI matches the client's `post.logout.redirect.uris`, where `+` (the default) means its redirect URIs and
+/// `-` means none.
 fn may_go(asked: &Asked, client: &Client, uri: &str) -> bool {
     let mut patterns = Vec::new();
     for pattern in client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS).unwrap_or("+").split("##") {

@@ -20,26 +20,26 @@ use crate::tokens::TokenContext;
 use claim_path::{ClaimPath, Reserved};
 use convert::JsonType;
 
-/// Which token is being made.
+/// The kind of token that is being built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// An access token with everything in it.
+    /// A full access token.
     AccessToken,
-    /// An access token that holds only what is marked for it.
+    /// An access token with only the claims that are marked for it.
     LightweightAccessToken,
     /// An ID token.
     IdToken,
-    /// The answer of the userinfo endpoint.
+    /// The userinfo response.
     UserInfo,
-    /// The answer of the introspection endpoint.
+    /// The introspection response.
     Introspection,
 }
 
-/// In which tokens a mapper takes part.
+/// The tokens that a mapper applies to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each kind of token is a switch of its own in the configuration"
+    reason = "each kind of token has its own option in the configuration"
 )]
 struct Places {
     access: bool,
@@ -47,7 +47,7 @@ struct Places {
     id: bool,
     userinfo: bool,
     introspection: bool,
-    /// Beside the tokens, in the answer of the token endpoint.
+    /// The token response itself, outside the tokens.
     response: bool,
 }
 
@@ -63,7 +63,7 @@ impl Places {
     }
 }
 
-/// A mapper ready to run.
+/// A compiled mapper.
 #[derive(Clone, Debug)]
 pub struct Mapper {
     source: Source,
@@ -71,11 +71,11 @@ pub struct Mapper {
     json_type: JsonType,
     multivalued: bool,
     places: Places,
-    /// Low ones run first: roles are renamed, then added, then counted as audience, then written.
+    /// Lower values run first: roles are renamed, then added, then resolved to audiences, then written.
     priority: u8,
 }
 
-/// Where a mapper takes its value from.
+/// The source of a mapper's value.
 #[derive(Clone, Debug)]
 enum Source {
     Attribute { name: String, aggregate: bool },
@@ -112,8 +112,8 @@ pub fn apply<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>, target: Targ
     roles::adopt(claims);
 }
 
-/// What mappers put beside the tokens, in the answer of the token endpoint. Keycloak does not fill in
-/// `${client_id}` there; members of the answer itself are no mapper's to write.
+/// Returns the fields that mappers add to the token response. Keycloak does not expand `${client_id}` there, and
+/// mappers cannot overwrite standard fields.
 pub fn beside_tokens<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>) -> Object<'a> {
     const OWN: [&str; 9] = [
         "access_token",
@@ -137,7 +137,7 @@ pub fn beside_tokens<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>) -> O
 }
 
 impl Mapper {
-    /// The value of a mapper that needs to know neither user nor roles.
+    /// Returns the value of a mapper that depends on neither the user nor the roles.
     fn own_value<'a>(&'a self, context: &TokenContext<'a>) -> Option<Claim<'a>> {
         match &self.source {
             Source::HardcodedClaim(text) => self.json_type.convert(text),
@@ -181,13 +181,14 @@ impl Mapper {
             Source::HardcodedClaim(_) | Source::SessionNote(_) => self.put(claims, self.own_value(context)),
             Source::Audience(audience) => add_audience(claims, audience),
             Source::AudienceResolve => {
-                // A token is not addressed to the client that carries it.
+                // The token's own client is not added to the audience.
                 let others =
                     context.access.clients().filter(|client| *client != context.client.client.client_id);
                 others.for_each(|client| add_audience(claims, client));
             }
             Source::AllowedOrigins => {
-                // A client whose settings come to no origin says so; one without such settings says nothing.
+                // The claim is an empty list if the configured origins resolve to none, and absent if none are
+                // configured.
                 let has_some =
                     context.client.client.web_origins.iter().any(|origin| !origin.trim().is_empty());
                 claims.allowed_origins = has_some.then(|| context.web_origins());
@@ -210,12 +211,12 @@ impl Mapper {
             Source::ClientRoles { client_id, prefix } => {
                 self.put_client_roles(claims, context.access, client_id.as_deref(), prefix, target);
             }
-            // These change which roles there are, before any token is written.
+            // These modify the roles before any token is written.
             Source::HardcodedRole { .. } | Source::RoleName { .. } => {}
         }
     }
 
-    /// One value, or all of them where the mapper says that there are several.
+    /// Returns the first value, or all values if the mapper is multivalued.
     fn values<'a>(&self, mut values: impl Iterator<Item = &'a str>) -> Option<Claim<'a>> {
         if !self.multivalued {
             return self.json_type.convert(values.next()?);
@@ -224,8 +225,8 @@ impl Mapper {
         (!list.is_empty()).then_some(Claim::List(list))
     }
 
-    /// Writes a value where the mapper's claim name says; names of the protocol's own are written to the
-    /// claim itself or, where a mapper has no say, not at all.
+    /// Writes a value to the mapper's claim. A reserved name is written to its typed claim, or ignored if mappers may
+    /// not set it.
     fn put<'a>(&'a self, claims: &mut Claims<'a>, claim: Option<Claim<'a>>) {
         let Some(claim) = claim else { return };
         match Reserved::of(self.claim.words()) {
@@ -239,7 +240,7 @@ impl Mapper {
     }
 }
 
-/// A list goes on after the one that another mapper wrote to the same claim.
+/// Appends a list to the one that another mapper wrote to the same claim.
 fn added<'a>(known: Option<&Claim<'a>>, claim: Claim<'a>) -> Claim<'a> {
     match (known, claim) {
         (Some(Claim::List(known)), Claim::List(more)) => {
@@ -250,7 +251,7 @@ fn added<'a>(known: Option<&Claim<'a>>, claim: Claim<'a>) -> Claim<'a> {
     }
 }
 
-/// A list, unless there is nothing in it.
+/// Returns a list claim, or `None` if it is empty.
 fn list<'a>(claims: impl Iterator<Item = Claim<'a>>) -> Option<Claim<'a>> {
     let list: Vec<_> = claims.collect();
     (!list.is_empty()).then_some(Claim::List(list))

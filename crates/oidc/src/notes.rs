@@ -1,6 +1,6 @@
-//! Names of the notes that sessions and codes carry for this room.
+//! The names of the notes that this crate stores in sessions and codes.
 
-/// Client session: the level of authentication, as tokens say it.
+/// Client session: the `acr` value for tokens.
 pub(crate) const ACR: &str = "acr";
 /// Code: the granted scope.
 pub(crate) const SCOPE: &str = "scope";

@@ -1,4 +1,4 @@
-//! Error pages of this room: what a person sees where nobody may be redirected.
+//! The error pages for requests that must not be redirected.
 
 use axum::response::Response;
 use http::StatusCode;
@@ -7,41 +7,40 @@ use keyraft_web::{Fields, Frame, Locales, Messages, RequestId};
 
 use crate::asked::Asked;
 
-/// What an error page says.
+/// The message of an error page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sentence {
-    /// Status of the answer.
+    /// The HTTP status.
     pub status: StatusCode,
-    /// Message key.
+    /// The message key.
     pub key: &'static str,
-    /// What stands in the message.
+    /// The message's argument.
     pub argument: &'static str,
 }
 
 impl Sentence {
-    /// 400 with a message.
+    /// Creates a 400 with a message.
     pub const fn bad_request(key: &'static str) -> Self {
         Self { status: StatusCode::BAD_REQUEST, key, argument: "" }
     }
 
-    /// 400 with a message about something.
+    /// Creates a 400 with a message and its argument.
     pub const fn about(key: &'static str, argument: &'static str) -> Self {
         Self { status: StatusCode::BAD_REQUEST, key, argument }
     }
 }
 
-/// The texts for whoever asked; `query` may name languages.
+/// Returns the messages in the caller's language; `query` may name locales.
 pub(crate) fn texts(asked: &Asked, query: &Fields) -> Messages {
     Messages::for_locale(&asked.realm.realm, &Locales::read(&asked.headers, query))
 }
 
-/// The page, or JSON for who wants that more.
+/// Renders the error page, or JSON if the caller prefers it.
 pub(crate) fn error(asked: &Asked, query: &Fields, sentence: Sentence) -> Response {
     error_with_way_back(asked, query, sentence, None)
 }
 
-/// The page with a link to where the application lives; `back` comes from the client's own settings, never
-/// from the request.
+/// Renders the error page with a link to the client. `back` comes from the client's settings, never from the request.
 pub(crate) fn error_with_way_back(
     asked: &Asked,
     query: &Fields,
@@ -84,7 +83,7 @@ pub(crate) fn description(asked: &Asked, query: &Fields, text: &str) -> Response
     page.respond(&asked.headers, StatusCode::BAD_REQUEST)
 }
 
-/// The page for what cannot be answered now; the reason goes to the log.
+/// Renders the page for an internal error and logs the cause.
 pub(crate) fn failure(asked: &Asked, query: &Fields, error_: &keyraft_core::Error) -> Response {
     let refusal = crate::refusal::Refusal::failure(error_);
     let key = if refusal.status == StatusCode::SERVICE_UNAVAILABLE {

@@ -1,8 +1,8 @@
-//! `POST /realms/{realm}/protocol/openid-connect/ext/par/request` (RFC 9126): a client sends its authorization request
-//! itself, and through the browser goes a name for it.
+//! `POST /realms/{realm}/protocol/openid-connect/ext/par/request` (RFC 9126): a client pushes its authorization request
+//! and gets a `request_uri` for the browser.
 //!
-//! The request passes the same gates as one that a browser brings. Its name is good for a minute and for that client. It
-//! may be opened repeatedly, as by a prefetch, until one login has ended with it; see [`Ticket`].
+//! The request passes the same checks as one from a browser. Its `request_uri` is valid for a minute and only for that
+//! client. It may be opened repeatedly, as by a prefetch, until one login has ended with it; see [`Ticket`].
 
 mod ticket;
 
@@ -30,18 +30,18 @@ use crate::dpop::{self, ProofError};
 use crate::refusal::{Refusal, json};
 pub(crate) use ticket::Ticket;
 
-/// How the name of a pushed request begins.
+/// The prefix of a pushed request's `request_uri`.
 const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
-/// What proves who the client is, and is no part of what it asks.
+/// The client authentication parameters, which are not part of the authorization request.
 const PROOFS: [&str; 3] = ["client_secret", "client_assertion", "client_assertion_type"];
-/// The realm's attribute that says how many seconds a name is good for, and what it is without one.
+/// The realm attribute for the lifespan of a `request_uri` in seconds, and its default.
 const LIFESPAN: (&str, i64) = (realm_attribute::PAR_REQUEST_URI_LIFESPAN, 60);
 /// Marks a stored request that came as a request object. A plain request cannot have this parameter.
 const OBJECT_MARKER: &str = "request";
-/// A request of more bytes is refused.
+/// The maximum size of a request, in bytes.
 const MAX_REQUEST: usize = 32 << 10;
 
-/// Why a request is not kept.
+/// An error of the PAR endpoint.
 #[derive(Debug, thiserror::Error)]
 enum PushError {
     #[error("https is required")]
@@ -64,7 +64,7 @@ enum PushError {
     Request(#[from] AuthorizeError),
     #[error(transparent)]
     Policy(Violation),
-    #[error("something behind us failed")]
+    #[error("internal error")]
     Failure(#[from] keyraft_core::Error),
 }
 
@@ -114,14 +114,14 @@ impl PushError {
     }
 }
 
-/// The name of a request that is kept.
+/// The response to a pushed request.
 #[derive(Serialize)]
 struct Pushed {
     request_uri: String,
     expires_in: i64,
 }
 
-/// Keeps a request.
+/// Handles a pushed authorization request.
 pub(crate) async fn push(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
     let params = Params::new(form.into_pairs());
     let cors = Cors::new(&asked);
@@ -182,7 +182,8 @@ async fn keep(oidc: &Oidc, asked: &Asked, client: &ClientView, params: &Params) 
     let lifespan = lifespan_secs(&asked.realm.realm);
     let (realm, until) = (&asked.realm.realm.id, DurationMs::from_secs(lifespan));
     let name = random::uuid();
-    let handle = handle(&name).ok_or_else(|| keyraft_core::Error::Internal(format!("{name} is no UUID")))?;
+    let handle =
+        handle(&name).ok_or_else(|| keyraft_core::Error::Internal(format!("{name} is not a UUID")))?;
     oidc.core.sessions.push_request(realm, &client.client.id, handle, value, until).await?;
     Ok(Pushed { request_uri: format!("{PREFIX}{name}"), expires_in: lifespan })
 }
@@ -220,7 +221,7 @@ pub(crate) fn is_from_object(pushed: &Params) -> bool {
     pushed.get(OBJECT_MARKER).is_some()
 }
 
-/// A proof binds the code to its key, so that whoever steals the code cannot redeem it (RFC 9449 section 10.1).
+/// Binds the code to the proof's key, so that a stolen code cannot be redeemed (RFC 9449 section 10.1).
 fn bind(wishes: &mut Vec<(String, String)>, key: String) -> Result<(), PushError> {
     match wishes.iter().find(|(name, _)| name == "dpop_jkt") {
         Some((_, named)) if *named != key => return Err(PushError::OtherKey),
@@ -230,13 +231,13 @@ fn bind(wishes: &mut Vec<(String, String)>, key: String) -> Result<(), PushError
     Ok(())
 }
 
-/// What the cluster keeps a request under whose name is a UUID, as Keycloak's are.
+/// Returns the cluster's key for a request whose `request_uri` ends in a UUID, like Keycloak's.
 fn handle(uuid: &str) -> Option<String> {
     let bytes = encoding::from_hex(&uuid.replace('-', "")).filter(|bytes| bytes.len() == 16)?;
     Some(encoding::base64url(&[&bytes[..], &[0, 0]].concat()))
 }
 
-/// What the client asks for, under the name that it proved.
+/// Returns the authorization parameters, with the authenticated `client_id` and without credentials.
 pub(crate) fn wishes(params: &Params, client: &ClientView) -> Vec<(String, String)> {
     let is_wish = |(name, _): &(&str, &str)| *name != "client_id" && !PROOFS.contains(name);
     let wishes = params.iter().filter(is_wish);
@@ -250,10 +251,10 @@ pub(crate) struct Stored {
     pub(crate) ticket: Ticket,
 }
 
-/// The request that `params` name, if they name one that was pushed: it counts alone, whatever stands beside its name.
+/// Returns the pushed request that `params` refer to, if any. All other parameters are then ignored.
 ///
 /// # Errors
-/// [`AuthorizeError::PushedGone`] when it was used, is too old, or is another client's.
+/// [`AuthorizeError::PushedGone`] if it was used, has expired or belongs to another client.
 pub(crate) async fn named(
     oidc: &Oidc,
     asked: &Asked,

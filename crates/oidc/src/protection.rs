@@ -1,12 +1,12 @@
-//! Clients whose tokens were to be protected in a way that is not built: they get none, and are told why.
+//! Denies tokens to clients that are configured with a protection that is not implemented, and explains why.
 
-use keyraft_core::protection::{self, Protected};
+use keyraft_core::token_protection::{self, Protected};
 use keyraft_core::{ClientView, RealmView, mappers};
 use keyraft_wire::oauth::scope;
 
 use crate::tokens::GrantedScopes;
 
-/// What is missing. The texts are those that clients hear.
+/// A configured protection that is not implemented. The messages are sent to the client.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unprotected {
     /// A setting of the client.
@@ -17,7 +17,7 @@ pub(crate) enum Unprotected {
     Mapper(String, String),
 }
 
-/// Refuses a client whose access tokens would be weaker than was configured, or its ID tokens where it asks for one.
+/// Rejects a client whose access tokens, or requested ID tokens, would be weaker than configured.
 ///
 /// # Errors
 /// [`Unprotected`], with the first thing that is missing.
@@ -47,11 +47,11 @@ pub(crate) fn check_mappers(
     }
 }
 
-/// Refuses what a setting of the client would have protected.
+/// Rejects the output if a client setting requires an unimplemented protection for it.
 ///
 /// # Errors
 /// [`Unprotected::Setting`].
 pub(crate) fn check_setting(client: &ClientView, wanted: Protected) -> Result<(), Unprotected> {
-    let missing = protection::unbuilt(&client.client).find(|(what, _)| *what == wanted);
+    let missing = token_protection::unbuilt(&client.client).find(|(what, _)| *what == wanted);
     missing.map_or(Ok(()), |(what, setting)| Err(Unprotected::Setting(what, setting)))
 }

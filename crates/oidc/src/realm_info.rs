@@ -1,4 +1,4 @@
-//! `GET /realms/{realm}`: what older adapters want to know of a realm.
+//! `GET /realms/{realm}`: the public realm information that older adapters read.
 
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
@@ -12,7 +12,7 @@ use crate::cors::Cors;
 use crate::pages::{self, Sentence};
 use crate::refusal::{Refusal, json};
 
-/// Members in Keycloak's order.
+/// The response, with fields in Keycloak's order.
 #[derive(Serialize)]
 struct RealmInfo<'a> {
     realm: &'a str,
@@ -26,7 +26,7 @@ struct RealmInfo<'a> {
     tokens_not_before: i64,
 }
 
-/// The document. It exists as JSON only.
+/// Serves the document, which is available only as JSON.
 pub(crate) async fn realm(asked: Asked) -> Response {
     if accept::names_html(&asked.headers)
         && !accept::prefers_json(&asked.headers)

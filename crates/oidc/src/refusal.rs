@@ -1,4 +1,4 @@
-//! How a refusal reaches the caller: JSON with a code and a sentence (RFC 6749 section 5.2).
+//! OAuth error responses: JSON with a code and a description (RFC 6749 section 5.2).
 
 use std::borrow::Cow;
 use std::error::Error as _;
@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use keyraft_wire::oauth::{ErrorBody, ErrorCode};
 
-/// The public face of a refusal.
+/// An OAuth error response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
     /// HTTP status.
@@ -19,29 +19,29 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// A code with a sentence.
+    /// Creates a response with a description.
     pub fn new(status: StatusCode, code: ErrorCode, description: impl Into<Cow<'static, str>>) -> Self {
         Self { status, code, description: Some(description.into()) }
     }
 
-    /// 400 with a sentence.
+    /// Creates a 400 with a description.
     pub fn bad_request(code: ErrorCode, description: impl Into<Cow<'static, str>>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, code, description)
     }
 
-    /// 403 for a request that had to come over https.
+    /// Creates the 403 for a request that must use HTTPS.
     pub fn https_required() -> Self {
         Self::new(StatusCode::FORBIDDEN, ErrorCode::InvalidRequest, "HTTPS required")
     }
 
-    /// 403 for a disabled realm.
+    /// Creates the 403 for a disabled realm.
     pub fn realm_disabled() -> Self {
         Self::new(StatusCode::FORBIDDEN, ErrorCode::AccessDenied, "Realm not enabled")
     }
 
-    /// What callers hear when something behind us failed; the reason goes to the log, here.
+    /// Creates the response for an internal error and logs the cause.
     ///
-    /// Busy and unavailable are 503: nothing is known, so the answer is neither yes nor no.
+    /// Busy and unavailable are 503, because the outcome is unknown rather than a denial.
     pub fn failure(error: &keyraft_core::Error) -> Self {
         if !matches!(error, keyraft_core::Error::RateLimited) {
             log(error);
@@ -81,17 +81,17 @@ impl IntoResponse for Refusal {
     }
 }
 
-/// An answer of JSON text.
+/// Creates a JSON response.
 pub(crate) fn json(status: StatusCode, body: impl Into<axum::body::Body>) -> Response {
     let mut response = Response::new(body.into());
     *response.status_mut() = status;
-    // Those of caches, CORS and the realm follow.
+    // Reserves space for the cache, CORS and realm security headers.
     response.headers_mut().reserve(12);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response
 }
 
-/// Forbids every cache to keep an answer with credentials in it (RFC 6749 section 5.1).
+/// Forbids caching of a response that contains credentials (RFC 6749 section 5.1).
 pub(crate) fn no_store(mut response: Response) -> Response {
     let headers = response.headers_mut();
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -99,7 +99,7 @@ pub(crate) fn no_store(mut response: Response) -> Response {
     response
 }
 
-/// Logs an error of ours with its whole chain of causes.
+/// Logs an internal error with its chain of causes.
 pub(crate) fn log(error: &keyraft_core::Error) {
     let mut chain = error.to_string();
     let mut next = error.source();
@@ -108,5 +108,5 @@ pub(crate) fn log(error: &keyraft_core::Error) {
         chain.push_str(&cause.to_string());
         next = cause.source();
     }
-    tracing::error!(error = chain, "a request could not be answered");
+    tracing::error!(error = chain, "request failed with an internal error");
 }

@@ -1,8 +1,8 @@
 //! `POST /realms/{realm}/protocol/openid-connect/revoke` (RFC 7009).
 //!
-//! An access token is revoked by its id. A refresh token takes its client out of the session, and the session with
-//! it where that was the last client; an offline one does so in the offline and the online session.
-//! Either way the clients that exchanged its tokens leave the session, by the same command.
+//! An access token is revoked by its id. Revoking a refresh token removes its client from the session, and ends the
+//! session if that was the last client; an offline token does so in both the offline and the online session. In every
+//! case, the same command removes the clients that exchanged its tokens.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::refusal::Refusal;
 use crate::tokens::verify::{Kind, Token};
 use crate::told::{Refused, client_auth_method, details, event};
 
-/// Why nothing was revoked.
+/// An error of the revocation endpoint.
 #[derive(Debug, thiserror::Error)]
 enum RevocationError {
     #[error("https is required")]
@@ -52,7 +52,7 @@ enum RevocationError {
     OtherClient,
     #[error(transparent)]
     Policy(#[from] Violation),
-    #[error("something behind us failed")]
+    #[error("internal error")]
     Failure(#[from] keyraft_core::Error),
 }
 
@@ -67,7 +67,7 @@ impl RevocationError {
             Self::Duplicated | Self::NoToken | Self::OtherClient => {
                 Refusal::bad_request(ErrorCode::InvalidRequest, text)
             }
-            // What cannot be used needs no revoking (RFC 7009 section 2.2): 200, with Keycloak's body.
+            // An unusable token needs no revocation (RFC 7009 section 2.2): 200, with Keycloak's body.
             Self::Invalid | Self::NoSession => Refusal::new(StatusCode::OK, ErrorCode::InvalidToken, text),
             Self::TokenType => Refusal::bad_request(ErrorCode::UnsupportedTokenType, text),
             Self::Policy(violation) => client_policies::refusal(violation),
@@ -75,7 +75,7 @@ impl RevocationError {
         }
     }
 
-    /// Leaves the event, if there is one of it.
+    /// Emits the error event, if this error has one.
     fn tell(&self, oidc: &Oidc, asked: &Asked, params: &Params, client: Option<&Client>) {
         let (word, has_reason) = match self {
             Self::Client(error) => (error.word(), false),
@@ -94,15 +94,15 @@ impl RevocationError {
     }
 }
 
-/// What was revoked.
+/// The result of a revocation.
 struct Revoked {
     token: Arc<Token>,
-    /// An access token is revoked alone; with a refresh token the client left the session.
+    /// Whether only an access token was revoked. A refresh token removes the client from the session.
     is_access: bool,
     session: Option<Arc<UserSession>>,
 }
 
-/// Answers a revocation request.
+/// Handles a revocation request.
 pub(crate) async fn revoke(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
     let cors = Cors::new(&asked);
     let params = Params::new(form.into_pairs());
@@ -202,7 +202,7 @@ async fn take(
     };
     let (sessions, realm) = (&oidc.core.sessions, &asked.realm.realm.id);
     if is_access {
-        // Revoking it twice is no error.
+        // Revoking a token twice is not an error.
         let (jti, left) = (token.text("jti").ok_or(RevocationError::Invalid)?, left(&token, view.now()));
         if let Some(session) = session.as_deref().filter(|_| kind == SessionKind::Online) {
             let access = RevokedToken::Access(realm.clone(), jti.to_owned(), left);
@@ -239,7 +239,7 @@ async fn check_policies(
     }
 }
 
-/// How long a token's id is remembered: a second more than it has left, for both ends are rounded.
+/// Returns the time for which a token's id is remembered: its remaining lifetime, plus a second for rounding.
 fn left(token: &Token, now: UnixMs) -> DurationMs {
     let end = token.number("exp").map_or(now, UnixMs::from_secs);
     DurationMs(end.since(now).0.saturating_add(1000))

@@ -1,4 +1,4 @@
-//! The routes of this room, by Keycloak's paths.
+//! The routes of this crate, at Keycloak's paths.
 
 use axum::Router;
 use axum::routing::{any, get, options, post};
@@ -12,7 +12,7 @@ use crate::{
 
 const READ_ONLY: &str = "HEAD, GET, OPTIONS";
 
-/// Every endpoint of OAuth 2 and OpenID Connect.
+/// Returns the routes of all OAuth 2 and OpenID Connect endpoints.
 pub fn router(oidc: Oidc) -> Router {
     protocol()
         .route("/realms/{realm}", public(get(realm_info::realm), cors::GET))
@@ -40,8 +40,8 @@ pub fn router(oidc: Oidc) -> Router {
         .with_state(oidc)
 }
 
-/// Endpoints below `/realms/{realm}/protocol/openid-connect`. Each is a route of its own: a router nested in another
-/// takes every path apart twice.
+/// Returns the routes below `/realms/{realm}/protocol/openid-connect`. They are not nested, because a nested router
+/// parses every path twice.
 fn protocol() -> Router<Oidc> {
     let read = || fixed(READ_ONLY);
     let routes = [
@@ -66,12 +66,12 @@ fn protocol() -> Router<Oidc> {
     ];
     routes.into_iter().fold(Router::new(), |router, (path, methods)| {
         let path = format!("/realms/{{realm}}/protocol/openid-connect{path}");
-        // Keycloak answers below a slash at the end as well.
+        // Keycloak also accepts a trailing slash.
         router.route(&format!("{path}/"), methods.clone()).route(&path, methods)
     })
 }
 
-/// With an answer to preflights.
+/// Adds a handler for CORS preflights.
 fn public(
     methods: axum::routing::MethodRouter<Oidc>,
     allowed: &'static str,
@@ -79,7 +79,7 @@ fn public(
     methods.merge(options(move |asked: Asked| async move { preflight(&asked.headers, allowed) }))
 }
 
-/// With an answer to `OPTIONS` that scripts cannot use.
+/// Returns an `OPTIONS` handler without CORS headers.
 fn fixed(allowed: &'static str) -> axum::routing::MethodRouter<Oidc> {
     options(move |_: Asked| async move { allow(allowed) })
 }

@@ -1,7 +1,7 @@
-//! `login-status-iframe.html` and `3p-cookies/*.html`: pages without sight that browser libraries load in a frame
-//! (OpenID Connect Session Management 1.0).
+//! `login-status-iframe.html` and `3p-cookies/*.html`: invisible pages that browser libraries load in a frame (OpenID
+//! Connect Session Management 1.0).
 //!
-//! They hold no data. Which application may ask about a session is decided by `init`, by the client's web origins.
+//! They contain no data. `init` checks the client's web origins to decide who may query a session.
 
 use axum::extract::State;
 use axum::response::{Html, IntoResponse, Response};
@@ -18,16 +18,16 @@ const IFRAME: &str = include_str!("../../../web/templates/oidc/session_iframe.ht
 const STEP_1: &str = include_str!("../../../web/templates/oidc/third_party_step1.html");
 const STEP_2: &str = include_str!("../../../web/templates/oidc/third_party_step2.html");
 
-/// What Keycloak sends with documents that must be fresh.
+/// Keycloak's `Cache-Control` for documents that must be fresh.
 pub(crate) const NEVER_STORED: HeaderValue =
     HeaderValue::from_static("no-cache, must-revalidate, no-transform, no-store");
 
-/// The session iframe. `version` asks for a copy that may be kept; there is none.
+/// Serves the session iframe. `version` requests a cacheable copy, which does not exist.
 pub(crate) async fn iframe(_: Asked, Query(query): Query) -> Response {
     if query.has("version") { StatusCode::NOT_FOUND.into_response() } else { framed(IFRAME) }
 }
 
-/// Whether an application may ask the iframe.
+/// Checks whether a client's origin may use the iframe.
 pub(crate) async fn init(State(oidc): State<Oidc>, asked: Asked, Query(query): Query) -> Response {
     let (Some(client_id), Some(origin)) = (query.filled("client_id"), query.filled("origin")) else {
         return StatusCode::FORBIDDEN.into_response();
@@ -44,12 +44,12 @@ pub(crate) async fn init(State(oidc): State<Oidc>, asked: Asked, Query(query): Q
     if is_allowed { StatusCode::NO_CONTENT.into_response() } else { StatusCode::FORBIDDEN.into_response() }
 }
 
-/// Sets a cookie inside another site's page.
+/// Serves the page that sets a third-party cookie.
 pub(crate) async fn step_1(_: Asked) -> Response {
     framed(STEP_1)
 }
 
-/// Looks whether it is still there.
+/// Serves the page that checks whether the cookie was kept.
 pub(crate) async fn step_2(_: Asked) -> Response {
     framed(STEP_2)
 }

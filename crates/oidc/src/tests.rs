@@ -1,4 +1,4 @@
-//! The endpoints from the outside: what is a client told, and which token opens which door.
+//! Black-box tests of the endpoints: error responses, and which tokens each endpoint accepts.
 
 mod house;
 

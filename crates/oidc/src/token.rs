@@ -1,7 +1,7 @@
 //! `POST /realms/{realm}/protocol/openid-connect/token` (RFC 6749 section 3.2).
 //!
-//! The phases are fixed: which grant, who asks, may scripts of that origin, is the request sound, redeem, issue.
-//! A grant implements redeeming and nothing else.
+//! The phases are fixed: find the grant type, authenticate the client, check the origin, validate the request, redeem,
+//! issue. A grant implements only `redeem`.
 
 mod event;
 mod policies;
@@ -12,7 +12,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_core::client_policies::Violation;
-use keyraft_core::protection::Protected;
+use keyraft_core::token_protection::Protected;
 use keyraft_model::client_attribute;
 use keyraft_web::Form;
 use keyraft_wire::oauth::token_request::{self, GrantType, Unreadable};
@@ -30,28 +30,28 @@ use crate::protection::{self, Unprotected};
 use crate::refusal::{Refusal, json, no_store};
 use crate::tokens::issue::{self, IssueError, TokenSet};
 
-/// Why there are no tokens.
+/// An error of the token endpoint.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TokenError {
-    /// The request came over plain http from outside.
+    /// The realm requires HTTPS for this request.
     #[error("https is required")]
     Plain,
     /// The realm is disabled.
     #[error("realm is disabled")]
     RealmDisabled,
-    /// The request names no grant that is served, or repeats itself.
+    /// The grant type is missing or unsupported, or a parameter is repeated.
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
-    /// Nobody was recognised.
+    /// Client authentication failed.
     #[error(transparent)]
     Client(#[from] ClientAuthError),
     /// A bearer-only client never gets tokens.
     #[error("client is bearer-only")]
     BearerOnly,
-    /// Its tokens would be less protected than was configured.
+    /// The client's tokens would be less protected than configured.
     #[error(transparent)]
     Unprotected(#[from] Unprotected),
-    /// The proof beside the request is none, or one is due.
+    /// The `DPoP` proof is invalid, or required and missing.
     #[error(transparent)]
     Proof(#[from] ProofError),
     /// A client policy refuses the request, and the response has this error code.
@@ -60,13 +60,13 @@ pub(crate) enum TokenError {
     /// The grant was not redeemed.
     #[error(transparent)]
     Grant(#[from] GrantError),
-    /// Something behind us failed.
+    /// An internal error.
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
 }
 
 impl TokenError {
-    /// What the client hears.
+    /// Returns the error response for the client.
     fn refusal(&self) -> Refusal {
         match self {
             Self::Plain => Refusal::https_required(),
@@ -90,7 +90,7 @@ impl TokenError {
     }
 }
 
-/// Answers a token request.
+/// Handles a token request.
 pub(crate) async fn token(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
     let cors = Cors::new(&asked);
     let params = Params::new(form.into_pairs());
@@ -133,7 +133,7 @@ pub(crate) async fn token(State(oidc): State<Oidc>, asked: Asked, Form(form): Fo
     no_store(answer.await.unwrap_or_else(IntoResponse::into_response))
 }
 
-/// What can be said before anybody is asked who he is.
+/// Runs the checks that precede client authentication.
 fn begin(asked: &Asked, params: &Params) -> Result<GrantType, TokenError> {
     if !asked.is_secure_enough() {
         return Err(TokenError::Plain);
@@ -160,8 +160,7 @@ async fn redeem(grant: GrantType, redemption: grants::Redemption<'_>) -> Result<
     }
     let redemption = grants::Redemption { key: key.as_deref(), ..redemption };
     let mut authorization = match grant {
-        // A login's worth of work stands behind these. They wait in boxes of their own, so that what every token
-        // request moves about is small.
+        // These grants have large futures. Boxing them keeps the future of every token request small.
         GrantType::AuthorizationCode => Box::pin(grants::authorization_code::redeem(redemption)).await?,
         GrantType::Password => Box::pin(grants::password::redeem(redemption)).await?,
         GrantType::ClientCredentials => grants::client_credentials::redeem(redemption).await?,
@@ -187,7 +186,8 @@ async fn redeem(grant: GrantType, redemption: grants::Redemption<'_>) -> Result<
 
 fn shown(tokens: &TokenSet) -> Result<Response, TokenError> {
     let mut body = Vec::with_capacity(tokens.usual_size());
-    serde_json::to_writer(&mut body, tokens)
-        .map_err(|error| keyraft_core::Error::Internal(format!("token answer: {error}")))?;
+    serde_json::to_writer(&mut body, tokens).map_err(|error| {
+        keyraft_core::Error::Internal(format!("failed to serialize the token response: {error}"))
+    })?;
     Ok(json(StatusCode::OK, body))
 }

@@ -1,7 +1,7 @@
-//! Tokens: what goes into them, who signs them, who may read them.
+//! Builds, signs and verifies tokens.
 //!
-//! [`verify`] is the only door for a token that somebody presents; [`issue`] and [`front_channel`] the only places where
-//! one is made. Between them [`Subject`] gathers what both need to know of a user at a client.
+//! Presented tokens are verified only in [`verify`], and tokens are created only in [`issue`] and [`front_channel`].
+//! [`Subject`] gathers the data about a user at a client that they need.
 
 mod build;
 mod context;

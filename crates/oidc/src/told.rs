@@ -1,4 +1,4 @@
-//! Events of requests that no login stands behind, in Keycloak's words.
+//! The events of requests outside a login, with Keycloak's types and details.
 
 use keyraft_model::{Attributes, Client, Event, EventType};
 use keyraft_wire::oauth::Params;
@@ -6,7 +6,7 @@ use keyraft_wire::oauth::Params;
 use crate::asked::Asked;
 use crate::{Oidc, client_auth};
 
-/// An event about a request: what it was, where it came from, and which client it names.
+/// Creates an event with the request's type, IP address and client.
 pub(crate) fn event(asked: &Asked, kind: EventType, client_id: Option<&str>) -> Event {
     Event {
         kind: kind.to_string(),
@@ -17,12 +17,12 @@ pub(crate) fn event(asked: &Asked, kind: EventType, client_id: Option<&str>) -> 
     }
 }
 
-/// The details of an event.
+/// Builds the details of an event.
 pub(crate) fn details<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Attributes {
     pairs.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect()
 }
 
-/// How a client that was recognised proved itself. Keycloak says `client-secret` of a public one too.
+/// Returns the authentication method of a client. Keycloak reports `client-secret` for a public client too.
 pub(crate) fn client_auth_method(client: &Client) -> (&'static str, &str) {
     let by = match client.client_authenticator_type.as_str() {
         by if !client.public_client && !by.is_empty() => by,
@@ -31,20 +31,20 @@ pub(crate) fn client_auth_method(client: &Client) -> (&'static str, &str) {
     ("client_auth_method", by)
 }
 
-/// A request that was refused.
+/// The error event of a rejected request.
 pub(crate) struct Refused<'a> {
     /// The event's type.
     pub(crate) kind: EventType,
-    /// The client, once it was recognised.
+    /// The client, if it was authenticated.
     pub(crate) client: Option<&'a Client>,
-    /// The event's word for the error.
+    /// The event's `error`.
     pub(crate) word: String,
-    /// What else it says of it.
+    /// The event's `reason` detail.
     pub(crate) reason: Option<String>,
 }
 
 impl Refused<'_> {
-    /// Leaves its event. A client that was not recognised is called what it called itself.
+    /// Emits the event. An unauthenticated client is recorded under the id that it claimed.
     pub(crate) fn tell(self, oidc: &Oidc, asked: &Asked, params: &Params) {
         let mut event = event(asked, self.kind, None);
         event.client_id = match self.client {

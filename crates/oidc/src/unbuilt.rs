@@ -1,4 +1,4 @@
-//! Addresses below a realm that nobody serves, answered as Keycloak answers them.
+//! Responds to unknown paths below a realm as Keycloak does.
 
 use axum::extract::Path;
 use axum::response::Response;
@@ -9,14 +9,14 @@ use serde::Deserialize;
 use crate::asked::Asked;
 use crate::cors::allow;
 
-/// What follows the realm in the path.
+/// The path after the realm.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Rest {
     rest: String,
 }
 
-/// Endpoints below which nothing is, with the methods that their classes have for addresses that are none; where no
-/// `Allow` stands, `OPTIONS` finds nothing either.
+/// The endpoints without sub-paths, with the methods that their Keycloak classes accept for unknown paths. Without an
+/// `Allow` value, `OPTIONS` is not found either.
 const BELOW: [(&str, &[Method], Option<&str>); 8] = [
     ("token/introspect", &[Method::POST], Some("HEAD, POST, OPTIONS")),
     ("token", &[Method::POST], None),
@@ -28,7 +28,7 @@ const BELOW: [(&str, &[Method], Option<&str>); 8] = [
     ("3p-cookies", &[Method::GET], Some("HEAD, GET, OPTIONS")),
 ];
 
-/// No such address: says whether the realm, the protocol, the method or the path is unknown.
+/// Responds to an unknown path, distinguishing an unknown realm, protocol, method and path.
 pub(crate) async fn unknown(
     asked: Asked,
     Path(path): Path<Rest>,
@@ -65,7 +65,7 @@ pub(crate) async fn unknown(
 
 const NOT_FOUND: &str = "HTTP 404 Not Found";
 
-/// An address that does not take the method; who asks an unknown realm hears that first.
+/// Responds to an unsupported method. An unknown realm is reported first.
 pub(crate) async fn wrong_method(asked: Asked, uri: Uri) -> Response {
     if uri.path().contains("/.well-known/") {
         return failure::no_page(&asked.headers, asked.id, NOT_FOUND);

@@ -1,7 +1,7 @@
 //! `GET` and `POST /realms/{realm}/protocol/openid-connect/userinfo` (OpenID Connect Core section 5.3).
 //!
-//! Errors have no body: the challenge says it (RFC 6750 section 3). Unlike Keycloak's, it rejects the tokens of a
-//! disabled realm.
+//! Errors have no body and are reported in `WWW-Authenticate` (RFC 6750 section 3). Unlike Keycloak's, this endpoint
+//! rejects the tokens of a disabled realm.
 
 use axum::{
     body::Body,
@@ -36,7 +36,7 @@ use crate::{
     told::{details, event},
 };
 
-/// Why nothing is told.
+/// An error of the userinfo endpoint.
 #[derive(Debug, thiserror::Error)]
 enum UserinfoError {
     #[error("no token")]
@@ -68,7 +68,7 @@ enum UserinfoError {
     Failure(#[from] keyraft_core::Error),
 }
 
-/// The words of a challenge.
+/// The contents of a `WWW-Authenticate` challenge.
 struct Challenge {
     status: StatusCode,
     error: Option<(&'static str, String)>,
@@ -142,12 +142,12 @@ impl UserinfoError {
     }
 }
 
-/// Answers with the token in a header; a query is never looked at for one.
+/// Handles a request with the token in a header. A token in the query is ignored.
 pub(crate) async fn get(State(oidc): State<Oidc>, asked: Asked) -> Response {
     respond(&oidc, &asked, &Method::GET, Ok(None)).await
 }
 
-/// Answers with the token in a header or in the form.
+/// Handles a request with the token in a header or in the form.
 pub(crate) async fn post(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
     let mut tokens = form.all("access_token");
     let (token, another) = (tokens.next(), tokens.next());
@@ -231,7 +231,7 @@ async fn answer(
     PolicyCheck::new(asked, &live.client.client, &Params::default())
         .run(client_policies::Event::Userinfo, Some(held.map_or(granted, |held| &held.scope)))
         .map_err(|violation| UserinfoError::Policy(violation, live.client.client.client_id.clone()))?;
-    // An answer that was to be encrypted is not given in clear to a token from before that setting.
+    // A response that must be encrypted is not sent in clear text, even for a token from before that setting.
     protection::check_setting(&live.client, Protected::Userinfo).map_err(UserinfoError::Unprotected)?;
     let scopes = GrantedScopes::of(&asked.realm, &live.client, Some(granted));
     if !scopes.organizations_hold(&asked.realm, &live.user) {
@@ -260,8 +260,8 @@ fn is_signed(client: &ClientView) -> bool {
 
 const BY_TOKEN: (&str, &str) = ("auth_method", "validate_access_token");
 
-/// The token of an `Authorization` header, as the kind that its scheme names: `Bearer`, or `DPoP` (RFC 9449 section 7.1).
-/// One blank stands before it and none in it.
+/// Returns the token of an `Authorization` header, with the kind that its scheme names: `Bearer` or `DPoP` (RFC 9449
+/// section 7.1). Exactly one space must precede it.
 fn in_header(asked: &Asked) -> Result<Option<(Kind, &str)>, UserinfoError> {
     let header = asked.header(header::AUTHORIZATION).map_err(|_| UserinfoError::Ambiguous)?;
     let Some((scheme, token)) = header.and_then(|header| header.split_once(' ')) else { return Ok(None) };
@@ -316,7 +316,7 @@ async fn tell(
     Ok(uncached(response))
 }
 
-/// A signed answer says who made it and for whom (OpenID Connect Core 5.3.2).
+/// Adds `iss` and `aud` to a signed response (OpenID Connect Core 5.3.2).
 fn add_addressee<'a>(claims: &mut Object<'a>, issuer: &'a str, client_id: &'a str) {
     claims.put("iss", Claim::Text(issuer.into()));
     claims.put("aud", Claim::Text(client_id.into()));

@@ -65,7 +65,7 @@ impl Address {
     }
 }
 
-/// The options for one host, without TLS. They are parsed from a URL because only that way does the driver read
+/// Returns the options for one host, without TLS. They are parsed from a URL because only that way does the driver read
 /// `.pgpass` and accept `options` verbatim.
 fn connect_options(
     url: &PostgresUrl,

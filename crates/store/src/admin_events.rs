@@ -1,4 +1,4 @@
-//! What administrators changed: written by the transaction that makes the change.
+//! Stores admin events, each in the transaction that makes the change.
 
 use keyraft_model::{AdminEvent, RealmId, UnixMs};
 
@@ -20,7 +20,7 @@ statements! {
                      WHERE realm_id = $1 AND at_ms >= $2 AND at_ms < $3 ORDER BY at_ms LIMIT $4) RETURNING at_ms";
 }
 
-/// Writes an event within the transaction that it tells of.
+/// Inserts an event in the transaction that it describes.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -30,8 +30,8 @@ pub async fn insert(tx: &Tx, event: &AdminEvent) -> Result<(), Error> {
     tx.exec(INSERT, args).await.map(|_| ())
 }
 
-/// A page of a realm's events between two times (Unix milliseconds, both included) behind `after`, and where it
-/// ended; `None`: there are no more.
+/// Returns the page after `after` of a realm's events between two times (Unix milliseconds, inclusive), and the next
+/// cursor; `None` at the end.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -52,10 +52,10 @@ pub async fn list(
     Ok((found, end))
 }
 
-/// Deletes a realm's events of before `before`, and says how many there were.
+/// Deletes a realm's events that are older than `before`, and returns their number.
 ///
 /// # Errors
-/// [`Error::Unavailable`]; what is left is left for the next time.
+/// [`Error::Unavailable`]; the next call deletes the remaining rows.
 pub async fn delete_before(db: &Db, realm: &RealmId, before: UnixMs) -> Result<u64, Error> {
     events::delete(db, DELETE_BEFORE, realm, before).await
 }

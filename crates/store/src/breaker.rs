@@ -1,7 +1,8 @@
-//! A circuit breaker: while the database is away, callers hear so at once instead of waiting each in turn.
+//! A circuit breaker: while the database is unavailable, callers fail immediately instead of each waiting for a
+//! timeout.
 //!
-//! Five failures in a row open it; once a second one caller is let through to look. It is an observation,
-//! never a latch: the first success closes it.
+//! Five consecutive failures open it. While it is open, one caller per second is let through as a probe, and the first
+//! success closes it.
 
 use std::sync::{
     Mutex, PoisonError,
@@ -13,7 +14,7 @@ const PROBE_EVERY_MS: i64 = 1_000;
 /// The time for which a failed statement marks the database as unhealthy.
 const UNHEALTHY_MS: i64 = 5_000;
 
-/// Counts failures and says whether to try.
+/// The count of consecutive failures, and the time of the next probe.
 #[derive(Debug, Default)]
 pub(crate) struct Breaker {
     failures: AtomicU32,
@@ -21,7 +22,7 @@ pub(crate) struct Breaker {
 }
 
 impl Breaker {
-    /// Whether to try now.
+    /// Whether a caller may try the database now.
     pub(crate) fn may_try(&self, now_ms: i64) -> bool {
         if self.failures.load(Ordering::Relaxed) < FAILURES_TO_OPEN {
             return true;
@@ -34,7 +35,7 @@ impl Breaker {
                 .is_ok()
     }
 
-    /// Notes how a try went.
+    /// Records the outcome of an attempt.
     pub(crate) fn note(&self, is_outage: bool, now_ms: i64) {
         if is_outage {
             if self.failures.fetch_add(1, Ordering::Relaxed).saturating_add(1) == FAILURES_TO_OPEN {
@@ -45,14 +46,14 @@ impl Breaker {
         }
     }
 
-    /// Whether it stands open.
+    /// Whether the breaker is open.
     pub(crate) fn is_open(&self) -> bool {
         self.failures.load(Ordering::Relaxed) >= FAILURES_TO_OPEN
     }
 }
 
-/// The last statement that met an outage. Other statements may succeed meanwhile, which keeps the breaker closed:
-/// `CockroachDB` loses single ranges, and a read-only database serves reads.
+/// The last statement that failed with an outage. Other statements may succeed meanwhile, which keeps the breaker
+/// closed: `CockroachDB` loses single ranges, and a read-only database serves reads.
 #[derive(Debug, Default)]
 pub(crate) struct LastOutage(Mutex<Option<(&'static str, i64)>>);
 

@@ -7,18 +7,20 @@ use std::{
 
 use crate::{Error, Sql, Tx, source::Arg};
 
-/// Rows of one statement. SQLite takes 32,766 arguments and PostgreSQL 65,535; more rows gain nothing measurable.
+/// The maximum number of rows per statement. SQLite accepts 32,766 arguments and PostgreSQL 65,535; more rows gain
+/// nothing measurable.
 pub(crate) const ROWS: usize = 128;
-/// Text of one statement, after which no row is added. CockroachDB refuses a message of more than 16 MiB.
+/// The size of a statement's text arguments after which no row is added. CockroachDB rejects a message of more than 16
+/// MiB.
 const BYTES: usize = 4 << 20;
 
 /// Multi-row statements by the name of their single-row form and the row count. Each is built once and kept.
 static WIDE: LazyLock<RwLock<HashMap<(&'static str, usize), &'static str>>> = LazyLock::new(RwLock::default);
 
-/// Runs an `INSERT … VALUES (…)` of one row for many. With `DO UPDATE`, no two rows may have the same key.
+/// Runs a single-row `INSERT … VALUES (…)` for many rows. With `DO UPDATE`, no two rows may have the same key.
 ///
 /// # Errors
-/// As the statement's own.
+/// The errors of the statement.
 pub(crate) async fn insert(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<(), Error> {
     let mut rows = rows.into_iter();
     while rows.len() > 0 {
@@ -34,7 +36,7 @@ pub(crate) async fn insert(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<(),
     Ok(())
 }
 
-/// The number of leading rows that go into one statement.
+/// Returns the number of leading rows that fit into one statement.
 fn fitting(rows: &[Vec<Arg>]) -> usize {
     let size = |arg: &Arg| if let Arg::Text(text) = arg { text.len() } else { 0 };
     let mut bytes = 0;
@@ -55,7 +57,7 @@ fn wide(sql: Sql, rows: usize) -> Sql {
     Sql { text: known.entry((sql.name, rows)).or_insert_with(made), ..sql }
 }
 
-/// The statement with its list of values written `rows` times, parameters counted on.
+/// Returns the statement with its `VALUES` list repeated `rows` times and the parameters renumbered.
 fn widened(text: &str, rows: usize) -> String {
     const VALUES: &str = " VALUES (";
     let start = text.find(VALUES).map_or(text.len(), |at| at + VALUES.len());

@@ -49,7 +49,7 @@ pub(crate) async fn refuse_keycloak_schema(db: &Db) -> Result<(), Error> {
     Ok(())
 }
 
-/// A migration's statement with `COLLATE "C"` on each text column.
+/// Returns a migration's statement with `COLLATE "C"` on each text column.
 pub(crate) fn with_collation(statement: &str) -> String {
     let pieces = statement.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
     pieces

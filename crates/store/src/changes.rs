@@ -1,4 +1,4 @@
-//! Rows that say what changed, from the transaction that changed it until the log has it.
+//! Stores change rows, which record a committed change until it is published to the Raft log.
 
 use std::time::Duration;
 
@@ -18,26 +18,26 @@ statements! {
     DELETE = "DELETE FROM change WHERE bucket = $1 AND id = $2";
 }
 
-/// Something that changed.
+/// A change to a cached entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Its row.
+    /// The id of the change row.
     pub id: String,
-    /// The realm that it is of.
+    /// The entity's realm.
     pub realm: String,
-    /// What kind of thing it is.
+    /// The kind of entity.
     pub kind: Kind,
-    /// Its id; the realm's own for a realm.
+    /// The entity's id; for a realm, the realm's id.
     pub entity: String,
-    /// Its version now: no cache may hold an older one.
+    /// The entity's new version. No cache may serve an older one.
     pub ver: i64,
 }
 
-/// An id for a change: 32 random hexadecimal digits, of which the first is the bucket.
+/// Returns a new change id: 32 random hexadecimal digits, of which the first is the bucket.
 pub(crate) fn new_id() -> Result<String, Error> {
     let mut random = [0_u8; 16];
     aws_lc_rs::rand::fill(&mut random)
-        .map_err(|_| Error::Refused("the operating system gives no randomness".into()))?;
+        .map_err(|_| Error::Refused("the operating system provides no randomness".into()))?;
     Ok(format!("{:032x}", u128::from_be_bytes(random)))
 }
 
@@ -48,21 +48,21 @@ pub(crate) async fn insert(tx: &Tx, change: &Change) -> Result<(), Error> {
     tx.exec(INSERT, args![bucket(id), id, realm, kind.as_str(), entity, *ver, at]).await.map(|_| ())
 }
 
-/// Whether the row of a change stands.
+/// Whether the row of a change exists.
 pub(crate) async fn is_there(db: &Db, change: &Change) -> Result<bool, Error> {
     Ok(db.row(FIND, args![bucket(&change.id), &change.id]).await?.is_some())
 }
 
-/// A change whose row stands.
+/// A change row and its age.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Standing {
     /// The change.
     pub change: Change,
-    /// How long ago it was written, by the clocks of its node and of this one, which may differ.
+    /// The time since it was written. It spans the clocks of two nodes, which may differ.
     pub age: Duration,
 }
 
-/// Where a page ended. The default is before all.
+/// A position in the list of change rows. The default precedes all rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Place {
     bucket: i64,
@@ -70,9 +70,9 @@ pub struct Place {
     id: String,
 }
 
-/// A page of the changes whose rows stand: `limit` rows behind `after`, and where it ended if there may be more.
+/// Returns up to `limit` change rows after `after`, and the next cursor if there may be more.
 ///
-/// They are under way, or left for somebody else to tell because their node died before it did, or told for it.
+/// A row is either being published, left unpublished by a node that died, or already published on that node's behalf.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -92,11 +92,11 @@ pub async fn list(
     Ok((standing(&rows)?, end))
 }
 
-/// For so long (in milliseconds) a row that its own node does not take away has to stand at least: it may have to tell
-/// that node that its transaction was committed.
+/// The minimum age, in milliseconds, before another node may delete a row. Its writer may need the row to find out
+/// whether its transaction committed.
 pub const STAY_MS: i64 = 60_000;
 
-/// A kind of a newer release means nothing to this one, and is left out.
+/// Parses change rows, skipping kinds that only a newer release knows.
 fn standing(rows: &[Row]) -> Result<Vec<Standing>, Error> {
     let now = clock::now_ms();
     let mut standing = Vec::with_capacity(rows.len());
@@ -115,8 +115,7 @@ fn standing(rows: &[Row]) -> Result<Vec<Standing>, Error> {
     Ok(standing)
 }
 
-/// Deletes the rows of changes that the log has: after a COMMIT that was answered at once, otherwise not before
-/// [`STAY_MS`].
+/// Deletes the rows of published changes: immediately after an acknowledged COMMIT, otherwise not before [`STAY_MS`].
 ///
 /// # Errors
 /// [`Error::Unavailable`].

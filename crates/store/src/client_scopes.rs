@@ -1,4 +1,4 @@
-//! Client scopes, the roles they let into tokens, and which of them a realm gives to new clients.
+//! Stores client scopes, their scope mappings, and a realm's default and optional scopes for new clients.
 
 use std::collections::HashSet;
 
@@ -30,7 +30,7 @@ statements! {
     REALM_REMOVE = "DELETE FROM realm_scope WHERE realm_id = $1 AND scope_id = $2";
 }
 
-/// All client scopes of a realm, by name, with their scope mappings.
+/// Returns all client scopes of a realm with their scope mappings, ordered by name.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -46,7 +46,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Cli
     Ok(scopes)
 }
 
-/// The client scope of that id, with its scope mappings.
+/// Finds a client scope by id, with its scope mappings.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -98,10 +98,10 @@ pub(crate) async fn insert_realm_lists(
     bulk::insert(tx, REALM_ADD, rows).await
 }
 
-/// Replaces a client scope, but for its scope mappings, and returns its new version.
+/// Updates a client scope, except for its scope mappings, and returns its new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more, or the name is taken.
+/// [`Error::Conflict`] when `ver` is stale or the name is taken.
 pub async fn update(tx: &Tx, realm: &RealmId, scope: &ClientScope, ver: i64) -> Result<i64, Error> {
     let args = args![realm.as_str(), scope.id.as_str(), ver, &scope.name, to_doc(scope)?];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
@@ -109,8 +109,8 @@ pub async fn update(tx: &Tx, realm: &RealmId, scope: &ClientScope, ver: i64) -> 
     row.int(UPDATE, 0)
 }
 
-/// Deletes a client scope, also from the realm's lists. Clients that use it ([`used_by`]) are the caller's care.
-/// Says whether it was there.
+/// Deletes a client scope, also from the realm's lists, and returns whether it existed. The caller must update the
+/// clients that use it ([`used_by`]).
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -122,7 +122,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ScopeId) -> Result<bool, Erro
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }
 
-/// Clients that have the scope as default or optional.
+/// Returns the clients that have the scope as a default or optional scope.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -131,7 +131,7 @@ pub async fn used_by(on: &impl Source, realm: &RealmId, id: &ScopeId) -> Result<
     rows.iter().map(|row| row.id(USED_BY, 0)).collect()
 }
 
-/// The client scopes that new clients of a realm get (first) and may ask for (second), in their order.
+/// Returns the realm's default (first) and optional (second) client scopes for new clients, in order.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -144,7 +144,7 @@ pub async fn of_realm(on: &impl Source, realm: &RealmId) -> Result<(Vec<ScopeId>
     Ok((defaults, optionals))
 }
 
-/// Puts a scope at the end of a realm's list, or moves it from the other one.
+/// Appends a scope to the realm's default or optional list, moving it from the other one if necessary.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -156,7 +156,7 @@ pub async fn add_to_realm(tx: &Tx, realm: &RealmId, id: &ScopeId, is_default: bo
     Ok(())
 }
 
-/// Takes a scope out of the realm's lists.
+/// Removes a scope from the realm's lists.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -171,7 +171,7 @@ fn touch(tx: &Tx, realm: &RealmId) {
 }
 
 fn to_doc(scope: &ClientScope) -> Result<String, Error> {
-    // Scope mappings are rows: a second copy here would only go stale.
+    // Scope mappings have their own rows; a copy in the document would go stale.
     doc::write(&ClientScope { scope_mappings: Vec::new(), ..scope.clone() })
 }
 

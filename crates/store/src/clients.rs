@@ -1,4 +1,4 @@
-//! Clients, and the roles that their tokens may carry.
+//! Stores clients and their scope mappings.
 
 use keyraft_model::{Client, ClientUuid, RealmId, RoleId, text};
 
@@ -34,7 +34,7 @@ statements! {
                   ON CONFLICT (realm_id, scope_id, client_id) DO NOTHING";
 }
 
-/// The client of that id, disabled ones included.
+/// Finds a client by id, including a disabled one.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -47,7 +47,7 @@ pub async fn find(
     row.map(|row| from_row(on, realm, FIND, &row)).transpose()
 }
 
-/// The client of that RFC 6749 `client_id`, disabled ones included; case counts.
+/// Finds a client by its case-sensitive RFC 6749 `client_id`, including a disabled one.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -60,7 +60,8 @@ pub async fn find_by_client_id(
     row.map(|row| from_row(on, realm, FIND_BY_CLIENT_ID, &row)).transpose()
 }
 
-/// A page of clients by `client_id`; all without `max`. `search` finds what contains it, case ignored.
+/// Returns a page of clients ordered by `client_id`, or all without `max`. `search` matches a case-insensitive
+/// substring.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -82,7 +83,7 @@ pub async fn list(
     rows.iter().map(|row| from_row(on, realm, sql, row)).collect()
 }
 
-/// The clients that everybody is shown among his applications.
+/// Returns the clients that are always listed among a user's applications (`alwaysDisplayInConsole`).
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -92,7 +93,7 @@ pub async fn always_shown(on: &impl Source, realm: &RealmId) -> Result<Vec<Clien
     Ok(found)
 }
 
-/// The ids of the flows, for browsers and for the password grant, that clients have in place of the realm's.
+/// Returns the ids of the browser and direct grant flows that clients use to override the realm's.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -101,13 +102,14 @@ pub async fn own_flows(on: &impl Source, realm: &RealmId) -> Result<Vec<String>,
     Ok(found.flat_map(|client| client.authentication_flow_binding_overrides.into_values()).collect())
 }
 
-/// Clients whose text fits a pattern: the others, which may be thousands, are neither sent nor unsealed.
+/// Returns the clients whose document matches a pattern. The others, which may be thousands, are neither transferred
+/// nor unsealed.
 async fn mentioning(on: &impl Source, realm: &RealmId, pattern: &str) -> Result<Vec<Client>, Error> {
     let rows = on.rows(MENTIONING, args![realm.as_str(), pattern]).await?;
     rows.iter().map(|row| Ok(from_row(on, realm, MENTIONING, row)?.value)).collect()
 }
 
-/// How many clients a realm has.
+/// Returns the number of clients in a realm.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -147,7 +149,7 @@ pub async fn insert_all(tx: &Tx, realm: &RealmId, clients: &[(&Client, &[RoleId]
 /// Replaces a client and returns its new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more, or the `client_id` is taken.
+/// [`Error::Conflict`] when `ver` is stale or the `client_id` is taken.
 pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Result<i64, Error> {
     let doc = doc::write_sealed(tx.sealer(), "client", &key(realm, client.id.as_str()), client)?;
     let folded = text::lower(&client.client_id);
@@ -159,7 +161,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Resu
     Ok(ver)
 }
 
-/// Deletes a client with its roles, consents, scope mappings and service account. Says whether it was there.
+/// Deletes a client with its roles, consents, scope mappings and service account. Returns whether it existed.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -180,13 +182,13 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, E
     Ok(ver.is_some())
 }
 
-/// The ids of a client's roles.
+/// Returns the ids of a client's roles.
 pub(crate) async fn role_ids(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<Vec<RoleId>, Error> {
     let rows = tx.rows(LIST_ROLES, args![realm.as_str(), id.as_str()]).await?;
     rows.iter().map(|row| row.id(LIST_ROLES, 0)).collect()
 }
 
-/// The scope mappings of all clients of a realm, by client.
+/// Returns the scope mappings of all clients of a realm, ordered by client.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -198,7 +200,7 @@ pub async fn all_scope_mappings(
     rows.iter().map(|row| Ok((row.id(ALL_SCOPE_MAPPINGS, 0)?, row.id(ALL_SCOPE_MAPPINGS, 1)?))).collect()
 }
 
-/// Rows that say which client scopes a client uses: whoever deletes a scope asks them.
+/// Returns the rows that record which client scopes a client uses. They are queried when a scope is deleted.
 fn uses(realm: &RealmId, client: &Client) -> Vec<Vec<Arg>> {
     let scopes = client.default_client_scopes.iter().chain(&client.optional_client_scopes);
     scopes.map(|scope| args![realm.as_str(), scope.as_str(), client.id.as_str()]).collect()

@@ -2,10 +2,10 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Unix milliseconds; 0 before 1970.
+/// Returns the time in Unix milliseconds; 0 before 1970.
 #[expect(
     clippy::disallowed_methods,
-    reason = "leases, retries and versions of rows are the store's own; no rule of the house depends on them"
+    reason = "used only for the store's leases, retries and row versions; no domain logic depends on it"
 )]
 pub(crate) fn now_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

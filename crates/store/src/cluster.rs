@@ -1,7 +1,7 @@
-//! Who forms the cluster of this database, and how often each member's disk was started.
+//! Stores the founders and members of this database's cluster, and the boot counter of each member's disk.
 //!
-//! The row of an epoch is written once: whoever comes second reads who came first. Texts are JSON of the
-//! caller's; nothing here looks into them.
+//! The row of an epoch is inserted once; a later writer reads the first writer's row. The strings are the caller's JSON
+//! and are opaque here.
 
 use crate::{Db, Error, Source, clock, source::args, sql::statements};
 
@@ -18,19 +18,19 @@ statements! {
 /// The row of an epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Epoch {
-    /// Its number, from 1.
+    /// The epoch's number, starting at 1.
     pub epoch: i64,
     /// The cluster's name.
     pub name: String,
-    /// Who initialises it.
+    /// The nodes that initialize the epoch.
     pub founders: String,
-    /// Who is in it now.
+    /// The current members.
     pub members: String,
-    /// Index of the log entry that says so.
+    /// The index of the log entry that set `members`.
     pub members_at: i64,
 }
 
-/// The newest epoch's row, if any cluster was ever formed here.
+/// Returns the newest epoch's row, if a cluster was ever formed on this database.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -48,7 +48,7 @@ pub async fn newest(on: &impl Source) -> Result<Option<Epoch>, Error> {
     row.as_ref().map(epoch).transpose()
 }
 
-/// Writes the row of an epoch unless it is there, and returns the newest, which may be another's.
+/// Inserts the row of an epoch unless it exists, and returns the newest row, which another node may have written.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -57,7 +57,7 @@ pub async fn form(db: &Db, epoch: i64, name: &str, founders: &str, members: &str
     newest(db).await?.ok_or(Error::OutcomeUnknown)
 }
 
-/// Writes who is in an epoch's cluster, as the entry at `at` says; older news than what stands is left aside.
+/// Stores an epoch's members as of the log index `at`, unless newer members are already stored.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -65,7 +65,7 @@ pub async fn set_members(db: &Db, epoch: i64, at: i64, members: &str) -> Result<
     db.exec_alone(MEMBERS, args![epoch, at, members]).await.map(|_| ())
 }
 
-/// Notes a start of a member's disk; `false` when that start, or a later one, was noted before.
+/// Records a boot of a member's disk. Returns `false` if that boot or a later one was already recorded.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

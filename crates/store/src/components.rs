@@ -1,4 +1,4 @@
-//! Components of realms: keys, policies, user profile; their secrets are sealed.
+//! Stores realm components (keys, policies, the user profile) with their secrets sealed.
 
 use keyraft_model::{Component, ComponentId, RealmId};
 
@@ -20,7 +20,7 @@ statements! {
     CHILDREN = "SELECT id FROM component WHERE realm_id = $1 AND parent_id = $2 ORDER BY id";
 }
 
-/// All components of a realm, by provider type and name.
+/// Returns all components of a realm, ordered by provider type and name.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -28,7 +28,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Com
     on.rows(LIST, args![realm.as_str()]).await?.iter().map(|row| from_row(on, realm, LIST, row)).collect()
 }
 
-/// The component of that id.
+/// Finds a component by id.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -67,7 +67,7 @@ pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, components: &[Component
 /// Replaces a component and returns its new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more.
+/// [`Error::Conflict`] when `ver` is stale.
 pub async fn update(tx: &Tx, realm: &RealmId, component: &Component, ver: i64) -> Result<i64, Error> {
     let id = component.id.as_str();
     let doc = doc::write_sealed(tx.sealer(), "component", &key(realm, id), component)?;
@@ -78,7 +78,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, component: &Component, ver: i64) -
     row.int(UPDATE, 0)
 }
 
-/// Deletes a component with its children. Says whether it was there.
+/// Deletes a component with its children, and returns whether it existed.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

@@ -1,4 +1,4 @@
-//! What users allowed clients to ask for.
+//! Stores the consents that users granted to clients.
 
 use keyraft_model::{ClientUuid, Consent, RealmId, UserId};
 
@@ -12,7 +12,7 @@ statements! {
     DELETE = "DELETE FROM consent WHERE realm_id = $1 AND usr_id = $2 AND client_id = $3";
 }
 
-/// All consents of a user, by client.
+/// Returns all consents of a user, ordered by client.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -21,7 +21,7 @@ pub async fn list(on: &impl Source, realm: &RealmId, user: &UserId) -> Result<Ve
     rows.iter().map(|row| doc::read(LIST, row, 0)).collect()
 }
 
-/// What a user allowed one client.
+/// Finds a user's consent for one client.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -35,7 +35,7 @@ pub async fn find(
     row.map(|row| doc::read(FIND, &row, 0)).transpose()
 }
 
-/// Writes what a user allowed a client, in place of what he had allowed it.
+/// Stores a user's consent for a client, replacing any earlier one.
 ///
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when there is no such user.
@@ -47,7 +47,7 @@ pub async fn put(tx: &Tx, realm: &RealmId, user: &UserId, consent: &Consent) -> 
     Ok(())
 }
 
-/// Withdraws what a user allowed a client. Says whether there was anything.
+/// Deletes a user's consent for a client, and returns whether it existed.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

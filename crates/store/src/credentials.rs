@@ -1,4 +1,4 @@
-//! Credentials of users; their secret data is sealed.
+//! Stores users' credentials with their secret data sealed.
 
 use std::collections::HashSet;
 
@@ -26,13 +26,13 @@ statements! {
              $83, $84, $85, $86, $87, $88, $89, $90, $91, $92, $93, $94, $95, $96, $97, $98, $99, $100, $101, $102)";
 }
 
-/// How many users [`holders`] asks about at once.
+/// The number of users that [`holders`] queries in one statement.
 const ASKED: usize = 100;
 
-/// Priorities of a user's credentials are this far apart, as in Keycloak.
+/// The gap between the priorities of a user's credentials, as in Keycloak.
 const STEP: i64 = 10;
 
-/// A user's credentials, the preferred ones first.
+/// Returns a user's credentials, preferred ones first.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -45,7 +45,7 @@ pub async fn list(
     rows.iter().map(|row| from_row(on, realm, user, row)).collect()
 }
 
-/// Inserts a credential and returns its version. A `priority` of 0 puts it behind the others.
+/// Inserts a credential and returns its version. A `priority` of 0 places it last.
 ///
 /// # Errors
 /// [`Error::Conflict`] when its id is taken; [`Error::Corrupt`] when there is no such user.
@@ -61,7 +61,8 @@ pub async fn insert(tx: &Tx, realm: &RealmId, user: &UserId, credential: &Creden
     Ok(ver)
 }
 
-/// Inserts the credentials of users who have none yet. A `priority` of 0 is the place in the list.
+/// Inserts the credentials of users who have none yet. A `priority` of 0 is replaced according to the position in the
+/// list.
 pub(crate) async fn insert_all<'a>(
     tx: &Tx,
     realm: &RealmId,
@@ -81,7 +82,7 @@ pub(crate) async fn insert_all<'a>(
     bulk::insert(tx, INSERT, rows).await
 }
 
-/// All of [`INSERT`], the secret data sealed.
+/// Returns the arguments of [`INSERT`], with the secret data sealed.
 fn new_row(
     tx: &Tx,
     realm: &RealmId,
@@ -97,7 +98,7 @@ fn new_row(
 /// Replaces a credential and returns its new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more.
+/// [`Error::Conflict`] when `ver` is stale.
 pub async fn update(
     tx: &Tx,
     realm: &RealmId,
@@ -110,7 +111,7 @@ pub async fn update(
     Ok(ver)
 }
 
-/// As [`update`], and no cache hears of it: for what is never read from one.
+/// Like [`update`], but invalidates no cache. For data that is never read from a cache.
 ///
 /// # Errors
 /// As [`update`].
@@ -128,7 +129,7 @@ pub async fn update_untold(
     row.int(UPDATE, 0)
 }
 
-/// Deletes a credential. Says whether it was there.
+/// Deletes a credential and returns whether it existed.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -137,7 +138,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, user: &UserId, id: &CredentialId) 
     Ok(tx.exec(DELETE, args![realm.as_str(), user.as_str(), id.as_str()]).await? > 0)
 }
 
-/// Moves a credential behind another of the same user, or to the front. Says whether it was there.
+/// Moves a credential after another of the same user, or to the front. Returns whether it existed.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -168,7 +169,7 @@ pub async fn reorder(
     Ok(true)
 }
 
-/// Some credentials of a kind, to learn how a realm's users prove who they are.
+/// Returns a sample of a realm's credentials of one kind, to find out which parameters are in use.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -187,7 +188,7 @@ pub async fn sample(
         .collect()
 }
 
-/// Those of these users who have a credential of a kind: one question for a page of them.
+/// Returns those of the given users who have a credential of one kind, with one query per page of users.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

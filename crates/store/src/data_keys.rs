@@ -19,7 +19,7 @@ pub struct WrappedKey {
     pub wrapped: String,
 }
 
-/// All data keys, the newest first.
+/// Returns all data keys, newest first.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -28,7 +28,7 @@ pub async fn list(on: &impl Source) -> Result<Vec<WrappedKey>, Error> {
     rows.iter().map(|row| Ok(WrappedKey { id: row.text(LIST, 0)?, wrapped: row.text(LIST, 1)? })).collect()
 }
 
-/// Inserts the first data key, unless there is one: of two nodes that start at once, one wins and both read it.
+/// Inserts the first data key unless one exists. If two nodes start at once, one key wins and both read it.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -40,7 +40,7 @@ pub async fn insert_first(db: &Db, key: &WrappedKey) -> Result<(), Error> {
     .await
 }
 
-/// Inserts a further data key, which seals from now on.
+/// Inserts another data key, which seals from now on.
 ///
 /// # Errors
 /// [`Error::Conflict`] when its id is taken; [`Error::Unavailable`].
@@ -48,7 +48,7 @@ pub async fn insert(db: &Db, key: &WrappedKey) -> Result<(), Error> {
     db.exec_alone(INSERT, args![&key.id, &key.wrapped, clock::now_ms()]).await.map(|_| ())
 }
 
-/// Replaces the wrapping of a key, if it is still the one that was read.
+/// Replaces the wrapping of a key, unless it has changed since it was read.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

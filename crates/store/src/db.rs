@@ -1,4 +1,4 @@
-//! The database: pools, settings, what kind it is.
+//! The database handle: its settings, connection pools and flavor.
 
 use std::{
     fmt,
@@ -26,24 +26,24 @@ use crate::{
     tx::{MAX_RUNS, pause},
 };
 
-/// Where the database is and how much of it to use.
+/// The database's URL and pool limits.
 #[derive(Clone)]
 pub struct Settings {
-    /// `postgres://user:password@host/database?…` (CockroachDB too) or `sqlite:path`. TLS is `verify-full` unless
-    /// the address says another `sslmode` in so many words, or names a socket.
+    /// `postgres://user:password@host/database?…` (also for CockroachDB) or `sqlite:path`. TLS is `verify-full` unless
+    /// the URL sets another `sslmode` explicitly or names a socket.
     pub url: String,
-    /// Most connections of this node to PostgreSQL or CockroachDB; default 10.
+    /// The maximum number of connections of this node to PostgreSQL or CockroachDB; default 10.
     pub max_connections: u32,
-    /// Most reading connections to an SQLite file; default 4. There is one for writing.
+    /// The maximum number of read connections to an SQLite file; default 4. There is one write connection.
     pub max_readers: u32,
-    /// How long a caller waits for a connection before it hears "unavailable"; default 1.5 s.
+    /// The time that a caller waits for a connection before it gets [`Error::Unavailable`]; default 1.5 s.
     pub acquire_timeout: Duration,
     /// Further CAs in PEM that may sign the server's certificate, unless the URL names `sslrootcert`.
     pub root_certificates: Option<String>,
 }
 
 impl Settings {
-    /// The defaults at an address.
+    /// Creates the default settings for a URL.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             url: url.into(),
@@ -54,7 +54,7 @@ impl Settings {
         }
     }
 
-    /// The file of an SQLite address.
+    /// Returns the file path of an SQLite URL.
     pub fn sqlite_path(&self) -> Option<PathBuf> {
         let path = self.url.strip_prefix("sqlite:")?;
         let path = path.strip_prefix("//").unwrap_or(path);
@@ -64,12 +64,12 @@ impl Settings {
 
 impl fmt::Debug for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The address holds a password.
+        // The URL contains a password.
         f.debug_struct("Settings").field("max_connections", &self.max_connections).finish_non_exhaustive()
     }
 }
 
-/// What kind of database it is.
+/// The database product.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flavor {
     /// CockroachDB.
@@ -86,7 +86,7 @@ pub(crate) enum Pools {
     Lite { readers: SqlitePool, writer: SqlitePool },
 }
 
-/// What a hook goes on with; the writer waits for it.
+/// The future that a commit hook returns. The writer awaits it.
 pub type AfterCommit = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 type Hook = Box<dyn Fn(Db, Vec<Change>) -> AfterCommit + Send + Sync>;
@@ -105,22 +105,22 @@ struct Inner {
 pub struct Db(Arc<Inner>);
 
 impl Db {
-    /// Connects. Migrations are a step of their own: [`migrate::run`](crate::migrate::run).
+    /// Connects. Migrations are a separate step: [`migrate::run`](crate::migrate::run).
     ///
     /// # Errors
-    /// [`Error::Refused`] with a sentence for an address that means nothing; [`Error::Unavailable`] when the
-    /// database cannot be reached.
+    /// [`Error::Refused`] with a message for an invalid URL; [`Error::Unavailable`] when the database cannot be
+    /// reached.
     pub async fn open(settings: &Settings, sealer: Arc<dyn Sealer>) -> Result<Self, Error> {
         let db = Self::open_away(settings, sealer).await?;
         db.learn_flavor().await?;
         Ok(db)
     }
 
-    /// As [`Db::open`], of a server that need not answer now: the first statement connects. What it must be is
-    /// found out before it is migrated.
+    /// Like [`Db::open`], but does not connect until the first statement, so the server may be unavailable. Its flavor
+    /// is detected before it is migrated.
     ///
     /// # Errors
-    /// [`Error::Refused`]; an SQLite file must be there.
+    /// [`Error::Refused`] for an invalid URL, or an SQLite file that cannot be opened.
     pub async fn open_away(settings: &Settings, sealer: Arc<dyn Sealer>) -> Result<Self, Error> {
         let flavor = OnceLock::new();
         let pools = match settings.sqlite_path() {
@@ -131,7 +131,7 @@ impl Db {
             None if settings.url.starts_with("postgres") => Pools::Pg(Lender::open(settings)?),
             None => {
                 return Err(Error::Refused(
-                    "the database address starts neither with `postgres://` nor with `sqlite:`".into(),
+                    "the database URL starts with neither `postgres://` nor `sqlite:`".into(),
                 ));
             }
         };
@@ -139,7 +139,7 @@ impl Db {
         Ok(Self(Arc::new(Inner { pools, flavor, sealer, breaker, last_outage, on_commit })))
     }
 
-    /// Asks the server what it is, once.
+    /// Detects the server's flavor, once.
     pub(crate) async fn learn_flavor(&self) -> Result<Flavor, Error> {
         match (self.0.flavor.get(), &self.0.pools) {
             (Some(flavor), _) => Ok(*flavor),
@@ -151,28 +151,28 @@ impl Db {
         }
     }
 
-    /// What kind of database it is; PostgreSQL until a server has said more.
+    /// Returns the database's flavor; PostgreSQL until it has been detected.
     pub fn flavor(&self) -> Flavor {
         self.0.flavor.get().copied().unwrap_or(Flavor::Postgres)
     }
 
-    /// Whether callers are refused at once because the database was away the last times.
+    /// Whether the circuit breaker is open, so that statements fail immediately.
     pub fn is_away(&self) -> bool {
         self.0.breaker.is_open()
     }
 
-    /// Whether the database serves: the breaker is closed, and no statement has met an outage lately.
+    /// Whether the database is healthy: the breaker is closed, and no statement has recently failed with an outage.
     pub fn is_healthy(&self) -> bool {
         !self.is_away() && !self.0.last_outage.is_recent(clock::now_ms())
     }
 
-    /// Registers what to call with the changes of each committed transaction. Its writer waits for the future that
-    /// is returned. Only the first registration counts.
+    /// Registers a hook that receives the changes of each committed transaction. The writer awaits the returned future.
+    /// Only the first registration takes effect.
     pub fn on_commit(&self, hook: impl Fn(Self, Vec<Change>) -> AfterCommit + Send + Sync + 'static) {
         let _ = self.0.on_commit.set(Box::new(hook));
     }
 
-    /// Reads a table by key. A database without tables passes too.
+    /// Checks the database by reading a table by key. A database without tables passes too.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -208,7 +208,7 @@ impl Db {
         }
     }
 
-    /// Closes all connections; waits for statements that run.
+    /// Closes all connections, waiting for running statements.
     pub async fn close(&self) {
         match &self.0.pools {
             Pools::Pg(lender) => lender.close().await,
@@ -235,7 +235,7 @@ impl Db {
         self.0.sealer.clone()
     }
 
-    /// Refuses at once while the database is away.
+    /// Fails immediately while the circuit breaker is open.
     pub(crate) fn admit(&self, statement: &'static str) -> Result<(), Error> {
         if self.0.breaker.may_try(clock::now_ms()) {
             Ok(())
@@ -284,8 +284,8 @@ impl Db {
     }
 }
 
-/// Runs a statement again where the database gave it up for another's sake: nothing of it has happened then. Where a
-/// connection was lost something may have, so that is told.
+/// Retries a statement that the database aborted in favor of another, because it then had no effect. After a lost
+/// connection it may have had one, so that error is returned.
 async fn repeated<T, R>(sql: Sql, run: impl Fn() -> R) -> Result<T, Error>
 where
     R: Future<Output = Result<T, sqlx::Error>>,
@@ -303,8 +303,8 @@ where
 }
 
 impl Source for Db {
-    /// Reads are repeated once on another connection when theirs is gone, and as often as a transaction where the
-    /// database gives them up.
+    /// Retries a read once on another connection if its connection is lost, and as often as a transaction if the
+    /// database aborts it.
     fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
         let run = Box::pin(async move {
             source::check(&args)?;
@@ -342,12 +342,12 @@ impl fmt::Debug for Db {
     }
 }
 
-/// KiB of the file that its writer keeps in memory, as `PRAGMA cache_size` says it. An import changes more pages than
-/// SQLite's own 2 MiB hold; each that has no room there is written once more for every row that changes it.
+/// The writer's page cache in KiB, as a value of `PRAGMA cache_size`. An import changes more pages than SQLite's
+/// default of 2 MiB holds, and a page that does not fit is rewritten for every row that changes it.
 const WRITER_CACHE: &str = "-32768";
 
-/// How long a write waits for its turn. The file has one writer: who waits stands behind other writes, not before a database
-/// that is away.
+/// The time that a write waits for the file's single writer. It is long because the wait is for other writes, not for
+/// an unavailable database.
 const WRITER_QUEUE: Duration = Duration::from_secs(30);
 
 async fn open_sqlite(settings: &Settings, path: &Path) -> Result<Pools, Error> {
@@ -371,7 +371,7 @@ async fn open_sqlite(settings: &Settings, path: &Path) -> Result<Pools, Error> {
     Ok(Pools::Lite { readers, writer })
 }
 
-/// Makes the file readable by its owner alone: it holds names, addresses and password hashes.
+/// Makes the file readable only by its owner, because it contains names, email addresses and password hashes.
 fn create_private(path: &Path) -> std::io::Result<()> {
     if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
         std::fs::create_dir_all(folder)?;

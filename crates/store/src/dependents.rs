@@ -1,6 +1,6 @@
 //! Deletes, in batches, the rows that refer to a role, group, client or organization and grow with the users.
 //!
-//! The rows go before their [`Owner`] does. An interrupted deletion therefore leaves the owner with fewer rows, and
+//! The rows are deleted before their [`Owner`]. An interrupted deletion therefore leaves the owner with fewer rows, and
 //! never rows without an owner, which would grant access again once any node imports the same id.
 
 use std::collections::{BTreeSet, HashMap};
@@ -92,7 +92,7 @@ impl Rows {
     }
 }
 
-/// The rows with which the next batch begins. The default is before all.
+/// The position at which the next batch begins. The default precedes all rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Cursor(Rows, String);
 
@@ -126,7 +126,7 @@ fn invalidate(tx: &Tx, realm: &RealmId) {
     tx.changed(Kind::Whole, realm.as_str(), realm.as_str(), None);
 }
 
-/// Every set of rows that an owner has now. Read in each transaction, because a subgroup may have moved away.
+/// Returns every set of rows that an owner has now. It is read in each transaction, because a subgroup may have moved.
 async fn cursors(tx: &Tx, realm: &RealmId, owner: Owner<'_>) -> Result<BTreeSet<Cursor>, Error> {
     let mut all = BTreeSet::new();
     match owner {
@@ -146,7 +146,7 @@ async fn cursors(tx: &Tx, realm: &RealmId, owner: Owner<'_>) -> Result<BTreeSet<
     Ok(all)
 }
 
-/// The memberships of a group and of all its descendants.
+/// Returns the memberships of a group and of all its descendants.
 async fn subtree(tx: &Tx, realm: &RealmId, root: &str) -> Result<Vec<Cursor>, Error> {
     let mut children: HashMap<String, Vec<String>> = HashMap::new();
     for row in tx.rows(GROUP_TREE, args![realm.as_str()]).await? {

@@ -1,4 +1,4 @@
-//! Entities as `doc` texts, their secrets sealed.
+//! Converts entities to and from their `doc` column, sealing their secrets.
 
 use keyraft_model::Secrets;
 use serde::{Serialize, de::DeserializeOwned};
@@ -10,11 +10,11 @@ use crate::{Error, Sql, source::Row};
 pub struct Versioned<T> {
     /// The value.
     pub value: T,
-    /// The version of its row. Rises with each change, also over deletion and new insertion.
+    /// The version of its row. It increases with each change, even across deletion and reinsertion.
     pub ver: i64,
 }
 
-/// Why a secret did not seal or open; says where, never what.
+/// A failure to seal or open a secret. It identifies the location and never contains the secret.
 #[derive(Debug, thiserror::Error)]
 #[error("{table}/{row}/{column}: {reason}")]
 pub struct SealError {
@@ -22,46 +22,46 @@ pub struct SealError {
     pub table: String,
     /// The row's key.
     pub row: String,
-    /// The column and member.
+    /// The column and field.
     pub column: String,
-    /// Why, in words.
+    /// The reason.
     pub reason: String,
 }
 
 /// Seals secrets before they are written and opens them after they are read.
 ///
-/// A sealed text is bound to its table, row and column, so that it opens nowhere else.
+/// A sealed value is bound to its table, row and column, so that it opens nowhere else.
 pub trait Sealer: Send + Sync + std::fmt::Debug {
-    /// Seals a text for one place.
+    /// Seals a value for one table, row and column.
     ///
     /// # Errors
-    /// When there is no key to seal with.
+    /// Fails if there is no key to seal with.
     fn seal(&self, table: &str, row: &str, column: &str, plain: &str) -> Result<String, SealError>;
 
-    /// Opens a text sealed for that place.
+    /// Opens a value that was sealed for that table, row and column.
     ///
     /// # Errors
-    /// When the key is unknown, or the text was changed or moved.
+    /// Fails if the key is unknown, or the value was modified or moved.
     fn open(&self, table: &str, row: &str, column: &str, sealed: &str) -> Result<String, SealError>;
 
-    /// Whether a text has the form of a sealed one, for whichever place.
+    /// Whether a string has the format of a sealed value, for any location.
     fn is_sealed(&self, text: &str) -> bool;
 }
 
-/// An entity as its `doc`.
+/// Serializes an entity as its `doc`.
 pub(crate) fn write<T: Serialize>(value: &T) -> Result<String, Error> {
     serde_json::to_string(value)
         .map_err(|source| Error::Corrupt { statement: "doc", source: Box::new(source) })
 }
 
-/// An entity from its `doc` in column `column`.
+/// Deserializes an entity from its `doc` in column `column`.
 pub(crate) fn read<T: DeserializeOwned>(sql: Sql, row: &Row, column: usize) -> Result<T, Error> {
     let text = row.text(sql, column)?;
     serde_json::from_str(&text)
         .map_err(|source| Error::Corrupt { statement: sql.name, source: Box::new(source) })
 }
 
-/// An entity with secrets as its `doc`.
+/// Serializes an entity as its `doc`, sealing its secrets.
 pub(crate) fn write_sealed<T>(sealer: &dyn Sealer, table: &str, row: &str, value: &T) -> Result<String, Error>
 where
     T: Secrets + Serialize + Clone,
@@ -71,7 +71,7 @@ where
     write(&value)
 }
 
-/// An entity with secrets from its `doc` in column `column`.
+/// Deserializes an entity from its `doc` in column `column`, opening its secrets.
 pub(crate) fn read_sealed<T>(
     sealer: &dyn Sealer,
     table: &str,
@@ -86,7 +86,8 @@ where
 
 fn open<T: Secrets>(sealer: &dyn Sealer, table: &str, key: &str, mut value: T) -> Result<T, Error> {
     visit(&mut value, |member, text| {
-        // For those members alone: else whoever can write to the database would put in a secret of his choice.
+        // Accept clear text only for those fields. Otherwise anyone with write access to the database could insert a
+        // secret of their choice.
         if T::was_written_in_clear(member) && !sealer.is_sealed(text) {
             return Ok(text.to_owned());
         }
@@ -103,7 +104,7 @@ fn visit(
     value.visit_secrets(&mut |member, text| match change(member, text) {
         Ok(changed) => *text = changed,
         Err(error) => {
-            // What cannot be opened must not travel on as if it were the secret.
+            // A value that cannot be opened must not be passed on as if it were the secret.
             text.clear();
             refusal = Some(error);
         }
@@ -118,7 +119,7 @@ mod tests {
 
     use super::*;
 
-    /// Opens nothing.
+    /// A sealer that fails to open anything.
     #[derive(Debug)]
     struct Keyless;
 

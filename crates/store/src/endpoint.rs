@@ -44,7 +44,7 @@ const POSTGRES_SETTINGS: &[&str] = &[
 /// From v26.1, `CockroachDB` locks the schema of a new table, and migrations add indexes right afterwards.
 const COCKROACH_SETTINGS: &[&str] = &["create_table_with_schema_locked = off"];
 
-/// The properties of a host, found out over a connection of its own.
+/// The properties of a host, detected over a dedicated connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Profile {
     /// The index in [`Address::hosts`].
@@ -57,7 +57,7 @@ pub(crate) struct Profile {
 }
 
 impl Profile {
-    /// The options for the connections of the pool.
+    /// Returns the options for the connections of the pool.
     pub(crate) fn options(&self, address: &Address) -> PgConnectOptions {
         let options = address.hosts[self.host].clone();
         let options =
@@ -86,7 +86,7 @@ struct Status {
 /// Connects to a host once to find its [`Profile`].
 ///
 /// # Errors
-/// The host cannot be reached, refuses the connection, or is a standby.
+/// Fails if the host cannot be reached, refuses the connection, or is a standby.
 pub(crate) async fn inspect(address: &Address, host: usize) -> Result<Inspection, sqlx::Error> {
     let options = &address.hosts[host];
     let (mut connection, is_marked) =
@@ -110,7 +110,7 @@ pub(crate) async fn inspect(address: &Address, host: usize) -> Result<Inspection
         let quoted = address.schemas.iter().map(|name| format!("\"{}\"", name.replace('"', "\"\"")));
         settings.push(format!("search_path = {}", quoted.collect::<Vec<_>>().join(", ")));
     }
-    // The inspection is complete even if the goodbye is lost.
+    // The inspection is complete even if closing the connection fails.
     let _ = connection.close().await;
     Ok(Inspection { profile: Profile { host, flavor, is_pooled, settings }, is_writable, round_trip })
 }
@@ -136,7 +136,7 @@ async fn status(connection: &mut PgConnection, prefix: &str, is_marked: bool) ->
     })
 }
 
-/// The longest prefix of `wanted` that the server accepts.
+/// Returns the longest prefix of `wanted` that the server accepts.
 async fn accepted(connection: &mut PgConnection, wanted: &[&str]) -> Result<Vec<String>, sqlx::Error> {
     let mut settings: Vec<String> = wanted.iter().map(|&setting| setting.to_owned()).collect();
     while !settings.is_empty() {

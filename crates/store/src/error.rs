@@ -1,74 +1,74 @@
-//! What can go wrong in the store, and what a driver's error means.
+//! The store's errors, and the classification of driver errors.
 
 use crate::{SealError, Sql};
 
-/// Why a statement or transaction did not do what was asked. Names statements, never their values.
+/// The failure of a statement or transaction. It names statements, never their values.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A unique key is taken, or the row changed since it was read.
     #[error("{} ({statement})", if *.stale { "the row changed since it was read" } else { "the key is taken" })]
     Conflict {
-        /// The statement that found out.
+        /// The statement that detected the conflict.
         statement: &'static str,
-        /// Whether it was an update of an old version, not a taken key.
+        /// Whether the cause was a stale version rather than a duplicate key.
         stale: bool,
     },
-    /// The database cannot be reached or refuses to work now. Nothing is known, which is never a "no".
+    /// The database is unreachable or temporarily not working. This never means "not found".
     #[error("the database is unavailable ({statement})")]
     Unavailable {
-        /// What was being done.
+        /// The statement that failed.
         statement: &'static str,
         /// The driver's error.
         #[source]
         source: Option<sqlx::Error>,
     },
-    /// COMMIT was sent and its answer lost, and the change could not be looked up.
+    /// COMMIT was sent, its response was lost, and the change could not be looked up.
     #[error("the outcome of a transaction is unknown")]
     OutcomeUnknown,
-    /// A value that no database takes (a NUL character), or more than a query has room for.
+    /// A value that no database accepts (a NUL character), or one that exceeds the limits of a query.
     #[error("not storable: {0}")]
     Invalid(&'static str),
-    /// A row that cannot be read: damage, or a newer release's.
+    /// A row that cannot be parsed, because it is damaged or was written by a newer release.
     #[error("a stored row cannot be read ({statement})")]
     Corrupt {
         /// The statement that read it.
         statement: &'static str,
-        /// Why.
+        /// The cause.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// A secret does not seal or open.
+    /// A secret cannot be sealed or opened.
     #[error("a stored secret cannot be sealed or opened")]
     Seal(#[source] SealError),
-    /// The database is not one that this server may run on.
+    /// The database or its settings are not usable by this server.
     #[error("{0}")]
     Refused(String),
 }
 
-/// What a driver's error asks for.
+/// The class of a driver error, which determines how it is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
-    /// Run the transaction again: serialization, deadlock, a busy file.
+    /// A serialization failure, deadlock or busy file; retry the transaction.
     Again,
-    /// The connection is gone; run again on another.
+    /// The connection was lost; retry on another.
     Lost,
-    /// The connection holds plans of an older schema; run again on another.
+    /// The connection holds plans of an older schema; retry on another.
     Outdated,
-    /// No answer came in time; running again would only take longer.
+    /// No response arrived in time; a retry would only add to the delay.
     Silent,
     /// COMMIT may or may not have happened.
     Unknown,
-    /// A unique key is taken.
+    /// A unique constraint was violated.
     Taken,
-    /// The server takes no writes. After a failover, a new connection leads to one that does.
+    /// The server accepts no writes. After a failover, a new connection leads to one that does.
     ReadOnly,
-    /// The database does not work now: full, or out of memory, files or connections.
+    /// The database cannot work now: it is full, or out of memory, files or connections.
     Down,
-    /// The database gave up while it worked on the statement, as for a range without a quorum.
+    /// The database aborted the statement while running it, as for a range without a quorum.
     Interrupted,
-    /// The database does not take the value: not text, or too large for it.
+    /// The database rejects the value: it is not valid text, or too large.
     Unfit,
-    /// Anything else: we are at fault.
+    /// Any other error, which indicates a fault on our side.
     Other,
 }
 
@@ -87,7 +87,8 @@ impl Failure {
         }
     }
 
-    /// SQLSTATE of PostgreSQL and CockroachDB has five characters, a result code of SQLite is a number of up to four.
+    /// Classifies a code. An SQLSTATE of PostgreSQL or CockroachDB has five characters; an SQLite result code is a
+    /// number of up to four digits.
     fn of_code(code: &str) -> Self {
         match code.parse() {
             Ok(number) if code.len() < 5 => Self::of_sqlite(number),
@@ -98,7 +99,7 @@ impl Failure {
     /// <https://www.postgresql.org/docs/current/errcodes-appendix.html>
     fn of_sqlstate(code: &str) -> Self {
         match code {
-            // Serialization, deadlock, a lock that was not to be had.
+            // Serialization failure, deadlock, lock not available.
             "40001" | "40P01" | "55P03" => Self::Again,
             "40003" | "08007" => Self::Unknown,
             // Shutdown, crash, starting up, a session that was idle too long, too many connections.
@@ -106,12 +107,12 @@ impl Failure {
             // A prepared statement that a migration has invalidated, or that the session lacks or already has.
             "0A000" | "26000" | "42P05" => Self::Outdated,
             "23505" => Self::Taken,
-            // Not of the encoding, a character that has no place in it, too large for an index.
+            // Not in the encoding, untranslatable character, too large for an index.
             "22021" | "22P05" | "54000" => Self::Unfit,
             "25006" => Self::ReadOnly,
             // Cancelled by an operator or a time limit.
             "57014" => Self::Interrupted,
-            // A database or a privilege that was taken away.
+            // A dropped database or a revoked privilege.
             "57P04" | "3D000" | "42501" => Self::Down,
             // Damaged data, a damaged index.
             "XX001" | "XX002" => Self::Other,
@@ -129,11 +130,11 @@ impl Failure {
 
     /// <https://www.sqlite.org/rescode.html>
     fn of_sqlite(code: u16) -> Self {
-        // PRIMARYKEY, UNIQUE, ROWID: of the constraints, those that another row stands in the way of.
+        // PRIMARYKEY, UNIQUE, ROWID: the constraint violations that another row causes.
         if matches!(code, 1_555 | 2_067 | 2_579) {
             return Self::Taken;
         }
-        // The low byte is the kind of error; the rest says what led to it.
+        // The low byte is the primary result code; the rest is the extended code.
         match code & 0xff {
             // ABORT, BUSY, LOCKED, PROTOCOL (a race for the write-ahead log), SCHEMA.
             4 | 5 | 6 | 15 | 17 => Self::Again,
@@ -141,38 +142,38 @@ impl Failure {
             3 | 7 | 8 | 9 | 10 | 13 | 14 | 23 => Self::Down,
             // TOOBIG.
             18 => Self::Unfit,
-            // CORRUPT, NOTADB, CONSTRAINT and what only a wrong statement meets.
+            // CORRUPT, NOTADB, CONSTRAINT and errors that only an incorrect statement causes.
             _ => Self::Other,
         }
     }
 
-    /// Whether the failure says something about the database's health.
+    /// Whether the failure indicates that the database is unhealthy.
     pub(crate) fn is_outage(self) -> bool {
         matches!(self, Self::Lost | Self::Silent | Self::ReadOnly | Self::Down | Self::Interrupted)
     }
 
-    /// Whether a transaction that met it may run again from its start.
+    /// Whether a transaction that failed this way may be retried from its start.
     pub(crate) fn may_retry(self) -> bool {
         matches!(self, Self::Again | Self::Lost | Self::Outdated)
     }
 
-    /// Whether the connection that met it is of no more use.
+    /// Whether the failure makes the connection unusable.
     pub(crate) fn ends_connection(self) -> bool {
         matches!(self, Self::Lost | Self::Outdated | Self::Silent | Self::ReadOnly)
     }
 
-    /// Whether a COMMIT that met it may have happened all the same.
+    /// Whether a COMMIT that failed this way may still have taken effect.
     pub(crate) fn leaves_doubt(self) -> bool {
         matches!(self, Self::Lost | Self::Silent | Self::Unknown | Self::Interrupted)
     }
 }
 
-/// The SQLSTATE, or SQLite's result code, of an error that the database reported.
+/// Returns the SQLSTATE, or SQLite's result code, of an error that the database reported.
 pub(crate) fn code_of(error: &sqlx::Error) -> Option<std::borrow::Cow<'_, str>> {
     error.as_database_error()?.code()
 }
 
-/// Whether a driver's error may pass by itself.
+/// Whether a driver error is likely to resolve by itself.
 pub(crate) fn is_transient(error: &sqlx::Error) -> bool {
     use Failure::{Again, Interrupted, Lost, Silent, Unknown};
     matches!(error, sqlx::Error::PoolTimedOut)
@@ -190,12 +191,12 @@ impl Error {
         })
     }
 
-    /// Whether the error is an outage that may pass without a change to the database's settings or privileges.
+    /// Whether the error is an outage that may end without a change to the database's settings or privileges.
     pub(crate) fn is_transient(&self) -> bool {
         matches!(self, Self::Unavailable { source, .. } if source.as_ref().is_none_or(is_transient))
     }
 
-    /// The reason why TLS with the database failed, if it offers none or its certificate was rejected.
+    /// Returns the reason why TLS with the database failed, if it offers none or its certificate was rejected.
     pub fn tls_failure(&self) -> Option<String> {
         match self {
             Self::Unavailable { source: Some(sqlx::Error::Tls(error)), .. } => Some(error.to_string()),
@@ -260,7 +261,7 @@ mod tests {
                 assert_eq!(Failure::of_code(code), wanted, "{code}");
             }
         }
-        // A wrong statement, a foreign key, NOT NULL, damage, a file of another kind.
+        // Incorrect statement, foreign key, NOT NULL, corruption, not a database file.
         for code in
             ["42601", "42P01", "23503", "23502", "XX001", "XX002", "1", "787", "1299", "11", "26", "", "x"]
         {

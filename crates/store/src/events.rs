@@ -1,4 +1,4 @@
-//! What happened at the doors of realms: written in batches, read by time, deleted when it is old.
+//! Stores user events: written in batches, read by time, and deleted when they expire.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -25,9 +25,9 @@ statements! {
                      WHERE realm_id = $1 AND at_ms >= $2 AND at_ms < $3 ORDER BY at_ms LIMIT $4) RETURNING at_ms";
 }
 
-/// Rows deleted by one statement.
+/// The number of rows that one statement deletes.
 const BATCH: u16 = 500;
-/// Sorts behind every id.
+/// A string that sorts after every id.
 const BEHIND: &str = "~";
 
 /// An event with its id.
@@ -35,24 +35,24 @@ const BEHIND: &str = "~";
 pub struct Stored {
     /// A random UUID.
     pub id: String,
-    /// What happened.
+    /// The event.
     pub event: Event,
 }
 
-/// Which events to read.
+/// A filter for events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Filter {
-    /// Only this kind; empty: every kind.
+    /// The event type; empty for any.
     pub kind: String,
-    /// Only of this client; empty: of every client.
+    /// The client ID; empty for any.
     pub client_id: String,
-    /// Only of this user; empty: of everybody.
+    /// The user id; empty for any.
     pub user_id: String,
-    /// Only from this address; empty: from everywhere.
+    /// The IP address; empty for any.
     pub ip: String,
-    /// Not before, in Unix milliseconds.
+    /// The earliest time, in Unix milliseconds.
     pub from: i64,
-    /// Not after, in Unix milliseconds.
+    /// The latest time, in Unix milliseconds.
     pub to: i64,
     /// Whether the oldest come first.
     pub ascending: bool,
@@ -72,7 +72,7 @@ impl Default for Filter {
     }
 }
 
-/// Where a page ended.
+/// A position in a list of events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     at: i64,
@@ -81,7 +81,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// Before the first row.
+    /// Returns the position before the first row.
     pub fn start(ascending: bool) -> Self {
         if ascending {
             Self { at: i64::MIN, pos: i64::MIN, id: String::new() }
@@ -99,13 +99,13 @@ impl Place {
     }
 }
 
-/// The next number of this process: of two events of one millisecond the later one has the higher.
+/// Returns this process's next sequence number, which orders events of the same millisecond.
 pub(crate) fn next_pos() -> i64 {
     static NEXT: AtomicI64 = AtomicI64::new(0);
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
-/// Writes events in one transaction; one that is there already stays as it is.
+/// Inserts events in one transaction, skipping those that already exist.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -113,7 +113,8 @@ pub async fn insert(db: &Db, events: &[Stored]) -> Result<(), Error> {
     db.write(async |tx: Tx| {
         for stored in events {
             let event = &stored.event;
-            // Strangers choose some of these, and an index has a limit. The document has them whole.
+            // Unauthenticated callers control some of these values, and index entries have a size limit. The document
+            // has the full values.
             let text = |text: &Option<String>| -> String {
                 text.iter()
                     .flat_map(|text| text.chars())
@@ -139,7 +140,7 @@ pub async fn insert(db: &Db, events: &[Stored]) -> Result<(), Error> {
     .await
 }
 
-/// A page of events behind `after`, and where it ended; `None`: there are no more.
+/// Returns the page of events after `after`, and the next cursor; `None` at the end.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -171,10 +172,10 @@ pub async fn list(
     Ok((rows.iter().map(stored).collect::<Result<_, Error>>()?, end))
 }
 
-/// Deletes a realm's events of before `before`, and says how many there were.
+/// Deletes a realm's events that are older than `before`, and returns their number.
 ///
 /// # Errors
-/// [`Error::Unavailable`]; what is left is left for the next time.
+/// [`Error::Unavailable`]; the next call deletes the remaining rows.
 pub async fn delete_before(db: &Db, realm: &RealmId, before: UnixMs) -> Result<u64, Error> {
     delete(db, DELETE_BEFORE, realm, before).await
 }

@@ -1,4 +1,4 @@
-//! Authentication flows with their executions, and configurations of authenticators.
+//! Stores authentication flows with their executions, and authenticator configurations.
 
 use keyraft_model::{AuthenticatorConfig, Flow, FlowId, RealmId};
 
@@ -23,7 +23,7 @@ statements! {
     DELETE_CONFIG = "DELETE FROM authenticator_config WHERE realm_id = $1 AND id = $2";
 }
 
-/// All flows and sub-flows of a realm, by alias.
+/// Returns all flows and sub-flows of a realm, ordered by alias.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -53,12 +53,12 @@ pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, flows: &[Flow]) -> Resu
 /// Replaces a flow with its executions and returns its new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more, or the alias is taken.
+/// [`Error::Conflict`] when `ver` is stale or the alias is taken.
 pub async fn update(tx: &Tx, realm: &RealmId, flow: &Flow, ver: i64) -> Result<i64, Error> {
     replace(tx, UPDATE, (realm, &flow.id, ver), &flow.alias, doc::write(flow)?).await
 }
 
-/// Deletes a flow; its sub-flows and configurations are the caller's care. Says whether it was there.
+/// Deletes a flow and returns whether it existed. The caller must delete its sub-flows and configurations.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -67,7 +67,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &FlowId) -> Result<bool, Error
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }
 
-/// All authenticator configurations of a realm, by alias.
+/// Returns all authenticator configurations of a realm, ordered by alias.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -106,7 +106,7 @@ pub(crate) async fn insert_configs(
 /// Replaces an authenticator's configuration and returns its new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more.
+/// [`Error::Conflict`] when `ver` is stale.
 pub async fn update_config(
     tx: &Tx,
     realm: &RealmId,
@@ -116,7 +116,7 @@ pub async fn update_config(
     replace(tx, UPDATE_CONFIG, (realm, &config.id, ver), &config.alias, config_doc(tx, realm, config)?).await
 }
 
-/// Deletes an authenticator's configuration. Says whether it was there.
+/// Deletes an authenticator's configuration and returns whether it existed.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

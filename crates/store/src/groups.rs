@@ -1,4 +1,4 @@
-//! Groups, their roles and members.
+//! Stores groups with their roles and members.
 
 use std::collections::HashMap;
 
@@ -29,7 +29,7 @@ statements! {
     COUNT_MEMBERS = "SELECT count(*) FROM usr_grp WHERE realm_id = $1 AND grp_id = $2";
 }
 
-/// All groups of a realm, with their roles; children after their parents is not promised.
+/// Returns all groups of a realm with their roles. Children may precede their parents.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -46,7 +46,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Gro
     Ok(groups)
 }
 
-/// The group of that id, with its roles.
+/// Finds a group by id, with its roles.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -82,10 +82,10 @@ pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, groups: &[Group]) -> Re
     Ok(ver)
 }
 
-/// Replaces a group, its place in the tree included but not its roles, and returns its new version.
+/// Updates a group, including its parent but not its roles, and returns its new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more, or the name is taken among its siblings.
+/// [`Error::Conflict`] when `ver` is stale or a sibling has the name.
 pub async fn update(tx: &Tx, realm: &RealmId, group: &Group, ver: i64) -> Result<i64, Error> {
     let args = args![realm.as_str(), group.id.as_str(), ver, parent(group), &group.name, to_doc(group)?];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
@@ -93,7 +93,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, group: &Group, ver: i64) -> Result
     row.int(UPDATE, 0)
 }
 
-/// Keeps the realm's other writers of its tree waiting until this transaction ends, whatever its isolation.
+/// Locks the realm's group tree against other writers until this transaction ends, at any isolation level.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -101,16 +101,16 @@ pub async fn hold_tree(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
     notes::raise(tx, Kind::Realm, realm.as_str(), realm.as_str()).await.map(|_| ())
 }
 
-/// Deletes a group with all below it. Says whether it was there.
+/// Deletes a group with all its descendants, and returns whether it existed.
 ///
-/// Cached users may name it a while longer; an id that no group has grants nothing.
+/// Cached users may still refer to it for a while, but the id of a deleted group grants nothing.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<bool, Error> {
     let mut doomed = vec![id.clone()];
     let mut is_gone = false;
-    // Children join the list before their parent's row goes; a circle ends because its rows are gone.
+    // Children are queued before their parent's row is deleted. A cycle terminates because its rows are gone.
     while let Some(id) = doomed.pop() {
         for row in tx.rows(CHILDREN, args![realm.as_str(), id.as_str()]).await? {
             doomed.push(row.id(CHILDREN, 0)?);
@@ -123,7 +123,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<bool, Erro
     Ok(is_gone)
 }
 
-/// A page of the direct members of a group, by user name.
+/// Returns a page of a group's direct members, ordered by username.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -140,7 +140,7 @@ pub async fn members(
         .collect()
 }
 
-/// How many direct members a group has.
+/// Returns the number of a group's direct members.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

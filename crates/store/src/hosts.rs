@@ -35,7 +35,7 @@ const SWITCH_WAIT: Duration = Duration::from_millis(300);
 /// The hosts of a database.
 #[derive(Debug)]
 pub(crate) struct Hosts {
-    /// Parsed anew for each search, so that renewed certificates are read.
+    /// Parsed again for each search, so that renewed certificates are read.
     settings: Settings,
     count: usize,
     /// The host that the first search starts with.
@@ -93,10 +93,10 @@ impl Hosts {
         }
     }
 
-    /// The host to use now.
+    /// Returns the host to use now.
     ///
     /// # Errors
-    /// No host is usable. The caller that started the search gets the cause.
+    /// Fails if no host is usable. The caller that started the search gets the cause.
     pub(crate) async fn endpoint(self: &Arc<Self>) -> Result<Arc<Endpoint>, sqlx::Error> {
         let (usable, searching_since) = {
             let state = self.state.borrow();
@@ -147,7 +147,7 @@ impl Hosts {
         let _ = self.state.subscribe().wait_for(|state| state.searching_since.is_none()).await;
     }
 
-    /// `None` while another search runs.
+    /// Starts a search; `None` while another one is running.
     fn start_search(self: &Arc<Self>) -> Option<JoinHandle<Result<(), sqlx::Error>>> {
         let is_started = self.state.send_if_modified(|state| {
             let is_idle = state.searching_since.is_none();
@@ -164,7 +164,7 @@ impl Hosts {
         }))
     }
 
-    /// The first writable host, or else a read-only one, or else the error of the first host.
+    /// Returns the first writable host, or else a read-only one, or else the error of the first host.
     async fn inspect_all(&self, address: &Arc<Address>) -> Result<Inspection, sqlx::Error> {
         // PostgreSQL has one primary, and a former one that comes back writable must not win over it. Any node of
         // CockroachDB will do, and the one that failed may be cut off from the others.
@@ -212,7 +212,7 @@ impl Hosts {
                 tracing::info!(host, port, pooler = profile.is_pooled, "database host selected");
             }
             let endpoint = Endpoint::open(address, profile, self.pool.clone());
-            // The previous pool closes with its last loan.
+            // The previous pool closes when its last connection is returned.
             state.current = Some(Arc::new(endpoint));
         });
     }

@@ -1,4 +1,5 @@
-//! Invitations to organizations: one for each address. Whoever accepts one takes its row, so that nobody can do it twice.
+//! Stores invitations to organizations, one per email address. Accepting an invitation deletes its row, so that it is
+//! single-use.
 
 use keyraft_model::{Invitation, InvitationId, OrganizationId, RealmId, UnixMs, text};
 
@@ -16,22 +17,22 @@ statements! {
     DELETE = "DELETE FROM org_invitation WHERE realm_id = $1 AND org_id = $2 AND id = $3";
 }
 
-/// Which invitations of an organization are asked for. What is empty asks for nothing.
+/// A filter for an organization's invitations. Empty fields match everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InvitationQuery {
-    /// Text in the address or in one of the names, case ignored and `*` standing for any.
+    /// A case-insensitive substring of the email address or of a name; `*` is a wildcard.
     pub search: String,
-    /// The address as a whole, case ignored.
+    /// The exact email address, case-insensitive.
     pub email: String,
-    /// The first name as a whole, case ignored.
+    /// The exact first name, case-insensitive.
     pub first_name: String,
-    /// The last name as a whole, case ignored.
+    /// The exact last name, case-insensitive.
     pub last_name: String,
-    /// Those alone that are void at this time (`true`), or those that are not.
+    /// Selects only invitations that have expired at this time (`true`), or only those that have not.
     pub expired: Option<(bool, UnixMs)>,
 }
 
-/// The invitation of that id.
+/// Finds an invitation by id.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -40,7 +41,7 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &InvitationId) -> Resul
     row.map(|row| doc::read(FIND, &row, 0)).transpose()
 }
 
-/// The invitation of an address to an organization, case ignored; expired or not.
+/// Finds an organization's invitation for an email address (case-insensitive), even if it has expired.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -55,7 +56,7 @@ pub async fn find_by_email(
     row.map(|row| doc::read(FIND_BY_EMAIL, &row, 0)).transpose()
 }
 
-/// A page of the invitations to an organization, by id.
+/// Returns a page of an organization's invitations, ordered by id.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -90,7 +91,7 @@ pub async fn list(
 /// Inserts an invitation.
 ///
 /// # Errors
-/// [`Error::Conflict`] when the address has one to that organization.
+/// [`Error::Conflict`] when the email address already has an invitation to that organization.
 pub async fn insert(tx: &Tx, realm: &RealmId, invitation: &Invitation) -> Result<(), Error> {
     let key = |name: &Option<String>| search::key(name.as_deref().unwrap_or_default());
     let args = args![
@@ -106,7 +107,8 @@ pub async fn insert(tx: &Tx, realm: &RealmId, invitation: &Invitation) -> Result
     tx.exec(INSERT, args).await.map(|_| ())
 }
 
-/// Deletes an invitation to that organization. Says whether it was there: of several who ask, one hears yes.
+/// Deletes an organization's invitation and returns whether it existed. Only one of several concurrent callers gets
+/// `true`.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

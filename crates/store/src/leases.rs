@@ -1,4 +1,4 @@
-//! Leases: who alone may do a thing for a while. A fencing number rises with each new holder.
+//! Leases: time-limited exclusive locks. The fencing token increases with each new holder.
 
 use crate::{Db, Error, Tx, clock, source::args, sql::statements};
 
@@ -14,7 +14,7 @@ statements! {
     GIVE_BACK = "UPDATE lease SET until_ms = 0 WHERE name = $1 AND holder = $2";
 }
 
-/// Takes or prolongs a lease for `span_ms`; returns its fencing number, or nothing while another holds it.
+/// Acquires or renews a lease for `span_ms`. Returns its fencing token, or `None` while another holder has it.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -24,7 +24,7 @@ pub async fn take(db: &Db, name: &str, holder: &str, span_ms: i64) -> Result<Opt
     rows.first().map(|row| row.int(TAKE, 0)).transpose()
 }
 
-/// Gives a lease back early.
+/// Releases a lease early.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -32,12 +32,12 @@ pub async fn give_back(db: &Db, name: &str, holder: &str) -> Result<(), Error> {
     db.exec_alone(GIVE_BACK, args![name, holder]).await.map(|_| ())
 }
 
-/// Takes a lease from whoever has it, until the next does so; returns its fencing number.
+/// Takes a lease from its current holder, until the next caller does the same. Returns its fencing token.
 pub(crate) async fn seize(db: &Db, name: &str) -> Result<i64, Error> {
     db.rows_alone(SEIZE, args![name]).await?.first().ok_or_else(|| Error::stale(SEIZE))?.int(SEIZE, 0)
 }
 
-/// Keeps a lease that was seized until the transaction ends; a conflict where another has seized it since.
+/// Locks a seized lease until the transaction ends. Fails with a conflict if it has been seized again since.
 pub(crate) async fn hold(tx: &Tx, name: &str, fence: i64) -> Result<(), Error> {
     if tx.exec(HOLD, args![name, fence]).await? == 0 { Err(Error::stale(HOLD)) } else { Ok(()) }
 }

@@ -1,9 +1,9 @@
-//! Lends connections to PostgreSQL and `CockroachDB`, and bounds every wait on them.
+//! A connection pool for PostgreSQL and `CockroachDB` with a liveness check, which bounds every wait.
 //!
 //! A hung database sends nothing, and neither does the socket to a vanished one. So a late response triggers a probe on
-//! another connection. If that stays unanswered too, the statement fails and no older connection is reused. A connection
-//! returns to the pool within a time limit, and never with an open transaction: a caller that is cancelled during
-//! `BEGIN` leaves one that the driver does not know of.
+//! another connection. If that stays unanswered too, the statement fails and no older connection is reused. A
+//! connection returns to the pool within a time limit, and never with an open transaction: a caller that is cancelled
+//! during `BEGIN` leaves one that the driver is unaware of.
 
 use std::{
     io,
@@ -41,12 +41,12 @@ const STEP_CHECK: Duration = Duration::from_secs(5);
 const STEP_TAG: &str = "/* keyraft migration */";
 
 const NO_STEP_RUNS: Sql = Sql::new(
-    "lender::NO_STEP_RUNS",
+    "pool::NO_STEP_RUNS",
     "SELECT current_setting('track_activities') = 'on' AND NOT EXISTS (SELECT 1 FROM pg_stat_activity \
      WHERE datname = current_database() AND state = 'active' AND query LIKE '/* keyraft migration */%')",
 );
 const IS_READ_ONLY: Sql =
-    Sql::new("lender::IS_READ_ONLY", "SELECT current_setting('transaction_read_only') = 'on'");
+    Sql::new("pool::IS_READ_ONLY", "SELECT current_setting('transaction_read_only') = 'on'");
 
 /// A connection pool with host selection and a liveness check. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -56,7 +56,7 @@ pub(crate) struct Lender {
 }
 
 impl Lender {
-    /// Prepares the pool; the first loan connects.
+    /// Creates the pool, which connects on first use.
     ///
     /// # Errors
     /// [`Error::Refused`] for settings that cannot be used.
@@ -64,7 +64,7 @@ impl Lender {
         let pool = PgPoolOptions::new()
             .max_connections(settings.max_connections.max(2))
             .min_connections(0)
-            // `lend` has the shorter limit, which depends on the distance.
+            // `acquire` has the shorter limit, which depends on the round-trip time.
             .acquire_timeout(settings.acquire_timeout + MAX_STATEMENT)
             .acquire_slow_threshold(MAX_STATEMENT)
             .idle_timeout(Duration::from_mins(5))
@@ -73,18 +73,18 @@ impl Lender {
         Ok(Self { hosts: Hosts::new(settings, pool)?, acquire_timeout: settings.acquire_timeout })
     }
 
-    /// The kind of database that the URL leads to.
+    /// Returns the flavor of the database that the URL leads to.
     ///
     /// # Errors
-    /// No host is usable.
+    /// Fails if no host is usable.
     pub(crate) async fn flavor(&self) -> Result<Flavor, sqlx::Error> {
         Ok(self.hosts.endpoint().await?.profile.flavor)
     }
 
-    /// A connection.
+    /// Acquires a connection.
     ///
     /// # Errors
-    /// None was free or could be made in time.
+    /// Fails if none became free or could be opened in time.
     pub(crate) async fn lend(&self) -> Result<Loan, sqlx::Error> {
         let acquire = async {
             let endpoint = self.hosts.endpoint().await?;
@@ -113,7 +113,7 @@ impl Lender {
         self.hosts.is_closed()
     }
 
-    /// Closes all connections; waits for those that are lent.
+    /// Closes all connections, waiting for those in use.
     pub(crate) async fn close(&self) {
         self.hosts.close().await;
     }
@@ -166,7 +166,7 @@ impl Lender {
         let probe = loan.with_preamble(liveness::probe(statement));
         match timeout(left, loan.send_unbounded(probe)).await {
             Ok(Ok(())) => true,
-            // Such as a table that has not been created yet.
+            // For example, a table that has not been created yet.
             Ok(Err(error)) if !Failure::of(&error).is_outage() => true,
             // The probe may have drawn a connection that was closed while idle.
             Ok(Err(error)) => Failure::of(&error) == Failure::Lost && is_busy(),
@@ -209,7 +209,7 @@ fn timed_out() -> sqlx::Error {
     io::Error::from(io::ErrorKind::TimedOut).into()
 }
 
-/// A connection on loan.
+/// A connection acquired from the pool.
 #[derive(Debug)]
 pub(crate) struct Loan {
     /// `None` once it was closed.
@@ -267,7 +267,7 @@ impl Loan {
         self.send(probe).await
     }
 
-    /// Adds the settings that a read needs behind a pooler, in a transaction that ends with the loan.
+    /// Adds the settings that a read needs behind a pooler, in a transaction that ends when the connection is returned.
     fn with_preamble(&mut self, query: String) -> String {
         if self.endpoint.preamble.is_empty() {
             return query;
@@ -378,7 +378,7 @@ impl Drop for Loan {
                     return drop(connection.detach());
                 }
             }
-            // Otherwise the driver would wait without end for the other side to answer.
+            // Otherwise the driver would wait indefinitely for the server's response.
             let mut returned = pin!(connection.return_to_pool());
             tokio::select! {
                 () = &mut returned => {}

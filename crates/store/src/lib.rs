@@ -1,11 +1,11 @@
-//! Remembers what must survive everything; the only room with SQL.
+//! Stores all durable data. This is the only crate that contains SQL.
 //!
-//! One set of statements runs on CockroachDB, PostgreSQL and SQLite: each is registered under a name, so that
-//! tests can walk them all. Reads take a [`Source`] (a [`Db`], or a [`Tx`] to read within a transaction);
-//! writes take a [`Tx`], which [`Db::write`] gives to a closure and re-runs when the database asks for it.
+//! One set of statements runs on CockroachDB, PostgreSQL and SQLite. Each is registered under a name, so that tests can
+//! iterate over all of them. Reads take a [`Source`] (a [`Db`], or a [`Tx`] to read within a transaction). Writes take
+//! a [`Tx`], which [`Db::write`] passes to a closure that it retries when the database requires it.
 //!
-//! Entities are a few columns and one `doc`, the entity's own JSON. Their secrets are sealed and opened here,
-//! at the border, so that no caller can forget. What a transaction changed is written into `change` at its end.
+//! An entity is a few columns and one `doc`, the entity's JSON. Secrets are sealed and opened in this crate, so that no
+//! caller can forget to. A transaction's changes are written to the `change` table before it commits.
 
 mod address;
 mod breaker;
@@ -66,7 +66,7 @@ pub use sql::Sql;
 pub use tx::{Isolation, Tx};
 pub use users::{UserQuery, UserRecord};
 
-/// Every statement of this room, in no particular order, for tests that lint, prepare and explain them.
+/// Returns every statement of this crate, in no particular order, for tests that lint, prepare and explain them.
 pub fn statements() -> Vec<Sql> {
     let families: &[&[Sql]] = &[
         tx::ALL,

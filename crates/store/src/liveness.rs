@@ -1,4 +1,4 @@
-//! Supplies the query and the time limits that tell a slow statement from a database that hangs.
+//! Supplies the query and the time limits that distinguish a slow statement from a hung database.
 //!
 //! `SELECT 1` proves nothing on `CockroachDB`, whose gateway answers it without reading a range. The probe therefore
 //! reads each table of the slow statement, by a key that no row has, so that no row lock can hold it up.
@@ -13,7 +13,7 @@ use crate::migrate;
 
 /// The round trips that a new connection with TLS and SCRAM and its first statement take.
 const ROUND_TRIPS: u32 = 10;
-/// Greater distances extend no time limit any further.
+/// The round-trip time beyond which time limits are not extended further.
 const MAX_ROUND_TRIP: Duration = Duration::from_millis(300);
 /// The table that is probed for a statement that names none.
 const DEFAULT_TABLE: &str = "realm";
@@ -33,7 +33,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
         .filter(|word| !word.is_empty())
 }
 
-/// The probe for the tables of a statement.
+/// Returns the probe for the tables of a statement.
 pub(crate) fn probe(statement: &str) -> String {
     let follows_keyword = words(statement).zip(words(statement).skip(1)).filter_map(|(before, word)| {
         (matches!(before, "FROM" | "JOIN" | "INTO" | "UPDATE") && KEYS.contains_key(word)).then_some(word)
@@ -84,7 +84,7 @@ impl Liveness {
         self.lock().last_response.is_some_and(|at| at.elapsed() < time)
     }
 
-    /// Extends a time limit by what a new connection takes at the database's distance.
+    /// Extends a time limit by the time that a new connection takes at the current round-trip time.
     pub(crate) fn allow(&self, limit: Duration) -> Duration {
         limit + self.lock().round_trip * ROUND_TRIPS
     }

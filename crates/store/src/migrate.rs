@@ -1,9 +1,9 @@
-//! Migrations: forward only, one statement a step, each step re-runnable.
+//! Runs migrations. They are forward-only, each step is one statement, and every step is idempotent.
 //!
-//! The steps are the statements of `migrations/*.sql`, embedded. On PostgreSQL and CockroachDB each runs by itself
-//! (CockroachDB has no transactional DDL) under a lease row, so that of many starting nodes one migrates and the
-//! others wait; a step whose outcome was lost runs again, which `IF NOT EXISTS` makes harmless. SQLite runs all in
-//! one transaction.
+//! The steps are the statements of `migrations/*.sql`, embedded in the binary. On PostgreSQL and CockroachDB each runs
+//! by itself (CockroachDB has no transactional DDL) under a lease, so that one starting node migrates and the others
+//! wait. A step whose outcome was lost runs again, which `IF NOT EXISTS` makes harmless. SQLite runs all steps in one
+//! transaction.
 
 use std::{
     collections::HashSet,
@@ -65,13 +65,13 @@ const COLLISIONS: usize = 5;
 /// One statement of a migration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// Number of the file and place in it, such as `0001/03`.
+    /// The file's number and the statement's position in it, such as `0001/03`.
     pub id: String,
     /// The statement.
     pub text: &'static str,
 }
 
-/// All steps, in order.
+/// Returns all steps, in order.
 pub fn steps() -> Vec<Step> {
     FILES.iter().flat_map(|(file, text)| steps_of(file, text)).collect()
 }
@@ -83,7 +83,7 @@ struct Schema {
 }
 
 impl Schema {
-    /// The statements as this database needs them; see [`catalog`].
+    /// Returns the statements in the form that this database needs; see [`catalog`].
     async fn of(db: &Db) -> Result<&'static Self, Error> {
         static PLAIN: LazyLock<Schema> =
             LazyLock::new(|| Schema { bookkeeping: BOOKKEEPING, steps: steps() });
@@ -100,7 +100,7 @@ impl Schema {
     }
 }
 
-/// The steps that [`run`] would run, in order; it changes nothing.
+/// Returns the steps that [`run`] would run, in order, without changing anything.
 ///
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Refused`] for tables with the wrong collation.
@@ -115,11 +115,11 @@ pub async fn plan(db: &Db) -> Result<Vec<Step>, Error> {
     Ok(schema.steps.iter().filter(|step| !applied.contains(&step.id)).cloned().collect())
 }
 
-/// Runs the steps that are missing and returns how many there were. `holder` names this node.
+/// Runs the pending steps and returns their number. `holder` names this node.
 ///
 /// # Errors
-/// [`Error::Unavailable`]; [`Error::Corrupt`] when a step does not run; [`Error::Refused`] for a schema with
-/// Keycloak's tables or the wrong collation.
+/// [`Error::Unavailable`]; [`Error::Corrupt`] when a step fails; [`Error::Refused`] for a schema with Keycloak's tables
+/// or the wrong collation.
 pub async fn run(db: &Db, holder: &str) -> Result<usize, Error> {
     match db.learn_flavor().await? {
         Flavor::Sqlite => run_at_once(db).await,
@@ -154,7 +154,7 @@ async fn run_at_once(db: &Db) -> Result<usize, Error> {
 
 /// Migrates under the lease, or waits for the node that holds it. Short outages are waited out.
 async fn run_leased(db: &Db, who: &str) -> Result<usize, Error> {
-    // Nodes that start together call themselves alike; a lease that each of them holds keeps nobody out.
+    // Nodes that start together may pass the same name, and a lease that all of them hold would exclude none.
     let holder = &format!("{who} {:016x}", rand::random_range(0..u64::MAX));
     if db.flavor() == Flavor::Postgres {
         catalog::refuse_keycloak_schema(db).await?;
@@ -197,7 +197,7 @@ async fn attempt(db: &Db, holder: &str, applied: &mut usize) -> Result<bool, Err
     };
     tokio::select! {
         result = apply => result.map(|()| true),
-        // Going on could create an index that the next holder has dropped in a later step.
+        // Continuing could create an index that the next holder has dropped in a later step.
         lost = keep_lease(db, holder) => lost.map(|()| false),
     }
 }
@@ -206,7 +206,7 @@ async fn take_lease(db: &Db, holder: &str) -> Result<bool, Error> {
     Ok(leases::take(db, LEASE, holder, LEASE_MS).await?.is_some())
 }
 
-/// Renews the lease until another node has it.
+/// Renews the lease until another node has taken it.
 ///
 /// # Errors
 /// The last failure, once the lease has expired.
@@ -244,7 +244,7 @@ async fn create(db: &Db, step: &str) -> Result<(), Error> {
     run().await
 }
 
-/// Statements end with `;` at the end of a line.
+/// Splits a file into steps. Statements end with `;` at the end of a line.
 fn steps_of(file: &str, text: &'static str) -> Vec<Step> {
     text.split(";\n")
         .map(str::trim)

@@ -1,4 +1,4 @@
-//! What a transaction changed, noted on the way, so that caches everywhere hear of it.
+//! Collects the entities that a transaction changes, so that every node's cache can be invalidated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,21 +10,21 @@ statements! {
     RAISE_USER = "UPDATE usr SET ver = ver + 1 WHERE realm_id = $1 AND id = $2 RETURNING ver";
 }
 
-/// What kind of cached thing changed. Roles, groups, scopes, flows and components are part of their realm.
+/// The kind of cached entity that changed. Roles, groups, scopes, flows and components are part of their realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
-    /// A realm with everything in it: it was made, replaced or deleted.
+    /// A realm with everything in it, which was created, replaced or deleted.
     Whole,
-    /// A realm with all that is its own but clients and users.
+    /// A realm with all its parts except clients and users.
     Realm,
     /// A client with its scope mappings.
     Client,
-    /// A user with his roles, groups, credentials and consents.
+    /// A user with their roles, groups, credentials and consents.
     User,
 }
 
 impl Kind {
-    /// As it is stored.
+    /// Returns the stored name.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Whole => "whole",
@@ -34,7 +34,7 @@ impl Kind {
         }
     }
 
-    /// From what is stored.
+    /// Parses a stored name.
     pub fn parse(text: &str) -> Option<Self> {
         [Self::Whole, Self::Realm, Self::Client, Self::User].into_iter().find(|kind| kind.as_str() == text)
     }
@@ -43,7 +43,7 @@ impl Kind {
 /// Kind, realm, entity.
 pub(crate) type Key = (Kind, String, String);
 
-/// Ordered, so that two transactions that raise the same rows take them in the same order.
+/// The changed entities. They are ordered, so that two transactions lock the same rows in the same order.
 #[derive(Debug, Default)]
 pub(crate) struct Notes {
     changed: BTreeMap<Key, Option<i64>>,
@@ -68,7 +68,7 @@ impl Notes {
     }
 }
 
-/// Gives a row a new version; a row that is gone has no say.
+/// Increments a row's version and returns it. For a deleted row, returns the version of a new row.
 pub(crate) async fn raise(tx: &Tx, kind: Kind, realm: &str, entity: &str) -> Result<i64, Error> {
     let sql = match kind {
         Kind::Whole | Kind::Realm => RAISE_REALM,

@@ -1,4 +1,4 @@
-//! Organizations, whose each domain is, and who their members are.
+//! Stores organizations with their domains and members.
 
 pub(crate) mod sweep;
 
@@ -44,18 +44,18 @@ const MEMBERSHIPS: u16 = 1_000;
 /// The number of managed members that [`managed_after`] returns at most.
 pub const MANAGED: usize = 200;
 
-/// Which members of an organization are asked for.
+/// A filter for an organization's members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberQuery {
-    /// Text in one of their names or in their address, case ignored and `*` standing for any; empty: all.
+    /// A case-insensitive substring of a name or of the email address; `*` is a wildcard. Empty matches all.
     pub search: String,
-    /// Whether one of these must be that text as a whole.
+    /// Whether `search` must match one of these exactly.
     pub exact: bool,
-    /// Those alone who are users for its sake, or those who are not.
+    /// Selects only managed members (`true`), or only unmanaged ones.
     pub managed: Option<bool>,
 }
 
-/// All organizations of a realm, by name.
+/// Returns all organizations of a realm, ordered by name.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -64,7 +64,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Org
     rows.iter().map(|row| from_row(LIST, row)).collect()
 }
 
-/// The organization of that id.
+/// Finds an organization by id.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -79,7 +79,7 @@ pub async fn find(
 /// Inserts an organization and returns its version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when its id, name or alias is taken, or a domain is another's.
+/// [`Error::Conflict`] when its id, name or alias is taken, or a domain belongs to another organization.
 pub async fn insert(tx: &Tx, realm: &RealmId, organization: &Organization) -> Result<i64, Error> {
     let ver = Tx::first_ver();
     let Organization { id, name, alias, .. } = organization;
@@ -93,7 +93,7 @@ pub async fn insert(tx: &Tx, realm: &RealmId, organization: &Organization) -> Re
 /// Replaces an organization and returns its new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more, its name is taken, or a domain is another's.
+/// [`Error::Conflict`] when `ver` is stale, its name is taken, or a domain belongs to another organization.
 pub async fn update(tx: &Tx, realm: &RealmId, organization: &Organization, ver: i64) -> Result<i64, Error> {
     let Organization { id, name, alias, .. } = organization;
     let args = args![realm.as_str(), id.as_str(), ver, name, alias, doc::write(organization)?];
@@ -104,8 +104,10 @@ pub async fn update(tx: &Tx, realm: &RealmId, organization: &Organization, ver: 
     row.int(UPDATE, 0)
 }
 
-/// Deletes an organization with its invitations. Says whether it was there. Its members stay as users; that their docs
-/// name it means nothing any more. A long member list follows in a [`sweep()`].
+/// Deletes an organization with its invitations, and returns whether it existed.
+///
+/// Its members remain as users, and the references in their documents have no effect. A long member list is deleted
+/// later by [`sweep()`].
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -117,7 +119,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Result<boo
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }
 
-/// Lists a user among the members of an organization; that he is one stands in his doc.
+/// Adds a user to an organization's member list. The user's document is what determines membership.
 ///
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when there is no such user.
@@ -126,7 +128,7 @@ pub async fn join(tx: &Tx, realm: &RealmId, user: &UserId, as_what: &Membership)
     tx.exec(JOIN, args).await.map(|_| ())
 }
 
-/// Takes a user out of the list of members. Says whether he was in it.
+/// Removes a user from the member list, and returns whether they were on it.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -134,7 +136,7 @@ pub async fn leave(tx: &Tx, realm: &RealmId, id: &OrganizationId, user: &UserId)
     Ok(tx.exec(LEAVE, args![realm.as_str(), id.as_str(), user.as_str()]).await? > 0)
 }
 
-/// The members of an organization whose ids come after `after`, by id: to walk all of them.
+/// Returns an organization's members whose ids follow `after`, ordered by id, for iterating over all of them.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -149,7 +151,7 @@ pub async fn members_after(
     rows.iter().map(|row| doc::read(MEMBERS_AFTER, row, 0)).collect()
 }
 
-/// The next managed members after the user id `after`, and the id to continue after if there may be more.
+/// Returns the next managed members after the user id `after`, and the id to continue after if there may be more.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -174,7 +176,7 @@ pub async fn managed_after(
     Ok((managed, None))
 }
 
-/// A page of the members of an organization, by user name.
+/// Returns a page of an organization's members, ordered by username.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -192,7 +194,7 @@ pub async fn members(
     rows.iter().map(|row| doc::read(MEMBERS, row, 0)).collect()
 }
 
-/// How many members an organization has.
+/// Returns the number of an organization's members.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

@@ -53,7 +53,7 @@ impl From<&Realm> for RealmSummary {
     }
 }
 
-/// The summaries of all realms, by name.
+/// Returns the summaries of all realms, ordered by name.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -74,7 +74,7 @@ pub async fn summaries(on: &impl Source) -> Result<Vec<RealmSummary>, Error> {
     Ok(all)
 }
 
-/// The ids and names of the next realms after that id, with their versions. The empty id precedes all.
+/// Returns the ids and names of the next realms after that id, with their versions. The empty id precedes all.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -86,7 +86,8 @@ pub async fn versions(on: &impl Source, after: &RealmId) -> Result<Vec<Versioned
         .collect()
 }
 
-/// The settings of the realms whose names are from `first` to `last`. Their only parts are the roles `default-roles-*`.
+/// Returns the settings of the realms whose names are from `first` to `last`. Their only parts are the roles
+/// `default-roles-*`.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].

@@ -54,21 +54,21 @@ statements! {
 pub struct RealmParts {
     /// Its settings.
     pub realm: Realm,
-    /// The version of its row, which rises with each change of any part.
+    /// The version of its row, which increases with each change of any part.
     pub ver: i64,
     /// Flows and sub-flows, by alias.
     pub flows: Vec<Flow>,
     /// Configurations of executions.
     pub configs: Vec<AuthenticatorConfig>,
-    /// Required actions, by rising priority.
+    /// Required actions, by ascending priority.
     pub required_actions: Vec<RequiredAction>,
-    /// Components, keys included, their secrets open.
+    /// Components, including keys, with their secrets unsealed.
     pub components: Vec<Component>,
     /// Client scopes, by name, with scope mappings.
     pub client_scopes: Vec<ClientScope>,
     /// Client scopes that new clients get, in order.
     pub default_scopes: Vec<ScopeId>,
-    /// Client scopes that new clients may ask for, in order.
+    /// Optional client scopes of new clients, in order.
     pub optional_scopes: Vec<ScopeId>,
     /// Roles of the realm and of its clients, with composites.
     pub roles: Vec<Role>,
@@ -79,7 +79,7 @@ pub struct RealmParts {
     pub organizations: Vec<Organization>,
 }
 
-/// The realm of that id with its parts, all of one moment.
+/// Loads a realm by id with its parts, from one snapshot.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -87,7 +87,7 @@ pub async fn load(on: &impl Source, id: &RealmId) -> Result<Option<RealmParts>, 
     assemble(on, FIND, on.rows(FIND, args![id.as_str()]).await?)
 }
 
-/// The realm of that name with its parts, all of one moment.
+/// Loads a realm by name with its parts, from one snapshot.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].

@@ -1,4 +1,5 @@
-//! Realms: their settings. What else is theirs has files of its own; [`RealmParts`](crate::RealmParts) reads it.
+//! Stores realm settings. A realm's other parts have their own modules; [`RealmParts`](crate::RealmParts) reads them
+//! together.
 
 use keyraft_model::{Realm, RealmId};
 
@@ -94,7 +95,7 @@ const SWEEPS: [Sql; 23] = [
 /// The number of rows that one statement of a sweep deletes, apart from those that cascade from a user.
 const BATCH: u16 = 500;
 
-/// All realms, by name.
+/// Returns all realms, ordered by name.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -102,7 +103,8 @@ pub async fn list(on: &impl Source) -> Result<Vec<Versioned<Realm>>, Error> {
     on.rows(LIST, args![]).await?.iter().map(|row| from_row(on, LIST, row)).collect()
 }
 
-/// The realms whose stored settings may contain `text`, by name. The others are neither sent nor parsed.
+/// Returns the realms whose stored settings may contain `text`, ordered by name. The others are neither transferred nor
+/// parsed.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -111,7 +113,7 @@ pub async fn list_mentioning(on: &impl Source, text: &str) -> Result<Vec<Version
     rows.iter().map(|row| from_row(on, MENTIONING, row)).collect()
 }
 
-/// Ids and names of all realms, by name.
+/// Returns the ids and names of all realms, ordered by name.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -119,7 +121,7 @@ pub async fn names(on: &impl Source) -> Result<Vec<(RealmId, String)>, Error> {
     on.rows(NAMES, args![]).await?.iter().map(|row| Ok((row.id(NAMES, 0)?, row.text(NAMES, 1)?))).collect()
 }
 
-/// The realm of that id.
+/// Finds a realm by id.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -127,7 +129,7 @@ pub async fn find(on: &impl Source, id: &RealmId) -> Result<Option<Versioned<Rea
     on.row(FIND, args![id.as_str()]).await?.map(|row| from_row(on, FIND, &row)).transpose()
 }
 
-/// The realm of that name; case counts.
+/// Finds a realm by its case-sensitive name.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -138,7 +140,7 @@ pub async fn find_by_name(on: &impl Source, name: &str) -> Result<Option<Version
 /// Inserts a realm's settings and returns their version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when its id or name is taken, also by a realm that is still being swept away.
+/// [`Error::Conflict`] when its id or name is taken, even by a deleted realm whose rows are still being swept.
 pub async fn insert(tx: &Tx, realm: &Realm) -> Result<i64, Error> {
     let id = realm.id.as_str();
     if tx.row(IS_DOOMED, args![id]).await?.is_some() {
@@ -155,7 +157,7 @@ pub async fn insert(tx: &Tx, realm: &Realm) -> Result<i64, Error> {
 /// Replaces a realm's settings, its name included, and returns their new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more, or the name is taken.
+/// [`Error::Conflict`] when `ver` is stale or the name is taken.
 pub async fn update(tx: &Tx, realm: &Realm, ver: i64) -> Result<i64, Error> {
     let id = realm.id.as_str();
     let doc = doc::write_sealed(tx.sealer(), "realm", id, realm)?;
@@ -165,12 +167,12 @@ pub async fn update(tx: &Tx, realm: &Realm, ver: i64) -> Result<i64, Error> {
     Ok(ver)
 }
 
-/// Notes that everything of a realm shall be read anew, though nothing of it changed.
+/// Invalidates everything that is cached for a realm, without changing it.
 pub fn read_anew(tx: &Tx, id: &RealmId) {
     tx.changed(Kind::Whole, id.as_str(), id.as_str(), None);
 }
 
-/// Deletes a realm: it is gone at once; its rows follow in [`sweep`]s. Says whether it was there.
+/// Deletes a realm and returns whether it existed. It disappears immediately; [`sweep`] deletes its rows later.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -181,7 +183,8 @@ pub async fn delete(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     Ok(is_gone)
 }
 
-/// Deletes a realm with all its rows in this transaction, so that another of the same id can follow in it.
+/// Deletes a realm with all its rows in this transaction, so that the same transaction can insert another with the same
+/// id.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -199,7 +202,7 @@ pub async fn delete_whole(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     Ok(is_gone)
 }
 
-/// Realms that were deleted and whose rows are not all gone.
+/// Returns the deleted realms that still have rows.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -207,11 +210,11 @@ pub async fn list_doomed(on: &impl Source) -> Result<Vec<RealmId>, Error> {
     on.rows(LIST_DOOMED, args![]).await?.iter().map(|row| row.id(LIST_DOOMED, 0)).collect()
 }
 
-/// Deletes the rows of a deleted realm in batches of 500, each in a transaction of its own. Its id is free then.
-/// Nothing to do for another id.
+/// Deletes the rows of a deleted realm in batches of 500, one transaction each, which frees its id. Does nothing for
+/// any other id.
 ///
 /// # Errors
-/// [`Error::Unavailable`]; what is left is found again by [`list_doomed`].
+/// [`Error::Unavailable`]; [`list_doomed`] then still returns the realm.
 pub async fn sweep(db: &Db, id: &RealmId) -> Result<(), Error> {
     let id = id.as_str();
     if !is_doomed(db, id).await? {

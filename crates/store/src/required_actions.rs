@@ -1,4 +1,4 @@
-//! Required actions that a realm offers.
+//! Stores the required actions that a realm offers.
 
 use keyraft_model::{RealmId, RequiredAction};
 
@@ -12,7 +12,7 @@ statements! {
     DELETE = "DELETE FROM required_action WHERE realm_id = $1 AND alias = $2";
 }
 
-/// All required actions of a realm, by rising priority.
+/// Returns all required actions of a realm, by ascending priority.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -44,7 +44,7 @@ pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, actions: &[RequiredActi
 /// Replaces the required action of that alias and returns its new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more.
+/// [`Error::Conflict`] when `ver` is stale.
 pub async fn update(tx: &Tx, realm: &RealmId, action: &RequiredAction, ver: i64) -> Result<i64, Error> {
     let args = args![realm.as_str(), &action.alias, ver, action.priority, doc::write(action)?];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
@@ -52,7 +52,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, action: &RequiredAction, ver: i64)
     row.int(UPDATE, 0)
 }
 
-/// Deletes a required action. Says whether it was there.
+/// Deletes a required action and returns whether it existed.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

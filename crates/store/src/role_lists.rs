@@ -1,5 +1,5 @@
-//! Lists of roles: what a user holds, a group gives, a role includes, and what tokens of a client or with a client
-//! scope may carry where they may not carry all.
+//! Stores lists of roles: the role mappings of users and groups, the composites of roles, and the scope mappings of
+//! clients and client scopes.
 
 use keyraft_model::{ClientUuid, GroupId, RealmId, RoleId, ScopeId, UserId};
 
@@ -33,14 +33,14 @@ statements! {
     TAKE_FROM_SCOPE = "DELETE FROM scope_role WHERE realm_id = $1 AND scope_id = $2 AND role_id = $3";
 }
 
-/// Whose list of roles.
+/// The owner of a list of roles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RolesOf<'a> {
-    /// Those that a user holds directly.
+    /// A user's direct role mappings.
     User(&'a UserId),
-    /// Those that a group gives its members.
+    /// A group's role mappings.
     Group(&'a GroupId),
-    /// Those that a role includes.
+    /// A role's composites.
     Role(&'a RoleId),
     /// The scope mappings of a client.
     Client(&'a ClientUuid),
@@ -48,7 +48,7 @@ pub enum RolesOf<'a> {
     Scope(&'a ScopeId),
 }
 
-/// How a list is read, added to and taken from.
+/// The statements that read, add to and remove from a list.
 struct Statements {
     list: Sql,
     add: Sql,
@@ -77,7 +77,7 @@ impl RolesOf<'_> {
         }
     }
 
-    /// Notes what is cached together with the list.
+    /// Marks the cached entity that contains the list as changed.
     fn touch(&self, tx: &Tx, realm: &RealmId) {
         match self {
             Self::User(_) => tx.changed(Kind::User, realm.as_str(), self.id(), None),
@@ -89,7 +89,7 @@ impl RolesOf<'_> {
     }
 }
 
-/// The roles of a list, by id.
+/// Returns the roles of a list, ordered by id.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -99,7 +99,7 @@ pub async fn list(on: &impl Source, realm: &RealmId, of: RolesOf<'_>) -> Result<
     rows.iter().map(|row| row.id(sql, 0)).collect()
 }
 
-/// Adds roles to a list; those that are on it stay.
+/// Adds roles to a list, skipping those that are already on it.
 ///
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when there is no such user.
@@ -122,7 +122,7 @@ pub(crate) async fn add_all(
     bulk::insert(tx, sql, rows).await
 }
 
-/// Gives users who hold none yet their roles.
+/// Inserts the role mappings of users who have none yet.
 pub(crate) async fn add_to_users<'a>(
     tx: &Tx,
     realm: &RealmId,
@@ -134,7 +134,7 @@ pub(crate) async fn add_to_users<'a>(
     bulk::insert(tx, ADD_TO_USER, users.flat_map(of).collect()).await
 }
 
-/// Takes roles off a list; those that are not on it are passed over.
+/// Removes roles from a list, skipping those that are not on it.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

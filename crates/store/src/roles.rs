@@ -1,4 +1,4 @@
-//! Roles of realms and clients, what they include, and who holds them.
+//! Stores realm and client roles with their composites, and finds their holders.
 
 use std::collections::HashMap;
 
@@ -34,7 +34,7 @@ statements! {
                     WHERE r.realm_id = $1 AND r.role_id = $2 ORDER BY g.name, g.id LIMIT $3 OFFSET $4";
 }
 
-/// All roles of a realm and of its clients, with what they include.
+/// Returns all roles of a realm and of its clients, with their composites.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -51,7 +51,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Rol
     Ok(roles)
 }
 
-/// The role of that id, with what it includes.
+/// Finds a role by id, with its composites.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -62,7 +62,7 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &RoleId) -> Result<Opti
     Ok(Some(role))
 }
 
-/// The id of the realm role of that name.
+/// Returns the id of the realm role with that name.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -70,7 +70,7 @@ pub async fn find_id(on: &impl Source, realm: &RealmId, name: &str) -> Result<Op
     on.row(FIND_ID, args![realm.as_str(), name]).await?.map(|row| row.id(FIND_ID, 0)).transpose()
 }
 
-/// Inserts a role with what it includes and returns its version.
+/// Inserts a role with its composites and returns its version.
 ///
 /// # Errors
 /// [`Error::Conflict`] when its id, or its name in the realm or client, is taken.
@@ -95,10 +95,10 @@ pub async fn insert_all(tx: &Tx, realm: &RealmId, roles: &[Role]) -> Result<i64,
     Ok(ver)
 }
 
-/// Replaces a role, but for what it includes, and returns its new version. A role never changes its client.
+/// Updates a role, except for its composites, and returns its new version. A role never changes its client.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not its version any more, or the name is taken.
+/// [`Error::Conflict`] when `ver` is stale or the name is taken.
 pub async fn update(tx: &Tx, realm: &RealmId, role: &Role, ver: i64) -> Result<i64, Error> {
     let args = args![realm.as_str(), role.id.as_str(), ver, &role.name, to_doc(role)?];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
@@ -106,9 +106,9 @@ pub async fn update(tx: &Tx, realm: &RealmId, role: &Role, ver: i64) -> Result<i
     row.int(UPDATE, 0)
 }
 
-/// Deletes a role and takes it from everyone. Says whether it was there.
+/// Deletes a role with all its mappings, and returns whether it existed.
 ///
-/// Cached users may name it a while longer; an id that no role has grants nothing.
+/// Cached users may still refer to it for a while, but the id of a deleted role grants nothing.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -121,7 +121,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }
 
-/// A page of the users who hold a role directly, by user name.
+/// Returns a page of the users who hold a role directly, ordered by username.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -138,7 +138,7 @@ pub async fn users_with(
         .collect()
 }
 
-/// A page of the groups that hold a role directly, by name.
+/// Returns a page of the groups that hold a role directly, ordered by name.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

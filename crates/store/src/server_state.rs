@@ -1,4 +1,4 @@
-//! Small documents of the server itself, such as who formed the cluster; written by compare-and-swap.
+//! Stores small documents of the server itself, such as the cluster's founders. Writes use compare-and-swap.
 //!
 //! Names that begin with `sign-in/` belong to [`crate::sessions::last_sign_ins`].
 
@@ -10,7 +10,7 @@ statements! {
     UPDATE = "UPDATE server_state SET doc = $3, ver = ver + 1 WHERE name = $1 AND ver = $2";
 }
 
-/// The document of that name.
+/// Finds a document by name.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -19,7 +19,7 @@ pub async fn find(on: &impl Source, name: &str) -> Result<Option<Versioned<Strin
     row.map(|row| Ok(Versioned { value: row.text(FIND, 0)?, ver: row.int(FIND, 1)? })).transpose()
 }
 
-/// Writes a document if it is still at `ver`, or not there for `None`. Says whether it did.
+/// Writes a document if it is still at `ver`, or if it is absent and `ver` is `None`. Returns whether it was written.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

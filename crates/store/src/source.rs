@@ -1,4 +1,4 @@
-//! Running statements: arguments, rows, and where they run.
+//! The arguments and rows of statements, and the [`Source`] that runs them.
 
 use sqlx::{
     Row as _,
@@ -49,7 +49,7 @@ impl From<bool> for Arg {
     }
 }
 
-/// The arguments of a statement, in order; ids and texts, numbers and flags alike.
+/// Builds a statement's argument list from ids, strings, numbers and booleans.
 macro_rules! args {
     ($($value:expr),* $(,)?) => { vec![$(crate::source::Arg::from($value)),*] };
 }
@@ -57,9 +57,9 @@ pub(crate) use args;
 
 /// A row of either database.
 pub enum Row {
-    /// Of PostgreSQL or CockroachDB.
+    /// A row of PostgreSQL or CockroachDB.
     Pg(PgRow),
-    /// Of SQLite.
+    /// A row of SQLite.
     Lite(SqliteRow),
 }
 
@@ -80,7 +80,7 @@ impl Row {
     column!(int, i64);
     column!(bool, bool);
 
-    /// A text column that is an id or another thin wrapper of text.
+    /// Reads a text column as an id or another string wrapper.
     pub(crate) fn id<T: From<String>>(&self, sql: Sql, column: usize) -> Result<T, Error> {
         self.text(sql, column).map(T::from)
     }
@@ -98,30 +98,30 @@ mod sealed {
     impl Sealed for crate::Tx {}
 }
 
-/// Where a read runs: a [`Db`](crate::Db), or a [`Tx`](crate::Tx) to see the transaction's own writes.
+/// A handle for reads: a [`Db`](crate::Db), or a [`Tx`](crate::Tx) to see the transaction's own writes.
 pub trait Source: Send + Sync + sealed::Sealed {
     /// Runs a statement and returns its rows.
     ///
     /// # Errors
-    /// As the database says.
+    /// The database's error.
     #[doc(hidden)]
     fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>>;
 
-    /// What seals and opens secrets.
+    /// Returns the sealer for secrets.
     #[doc(hidden)]
     fn sealer(&self) -> &dyn Sealer;
 
-    /// The first row, if there is one.
+    /// Runs a statement and returns its first row, if there is one.
     ///
     /// # Errors
-    /// As the database says.
+    /// The database's error.
     #[doc(hidden)]
     fn row(&self, sql: Sql, args: Vec<Arg>) -> impl Future<Output = Result<Option<Row>, Error>> + Send {
         async move { Ok(self.rows(sql, args).await?.into_iter().next()) }
     }
 }
 
-/// PostgreSQL takes no NUL in text; SQLite would, and then the two would differ.
+/// Rejects NUL characters in text. PostgreSQL does not accept them, and SQLite must behave the same.
 pub(crate) fn check(args: &[Arg]) -> Result<(), Error> {
     let has_nul = args.iter().any(|arg| matches!(arg, Arg::Text(text) if text.contains('\0')));
     if has_nul { Err(Error::Invalid("a text has a NUL character")) } else { Ok(()) }

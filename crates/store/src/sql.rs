@@ -1,24 +1,24 @@
-//! Statements with names.
+//! Named SQL statements.
 
 /// A statement in the common subset of CockroachDB, PostgreSQL and SQLite.
 #[derive(Clone, Copy, Debug)]
 pub struct Sql {
-    /// Where it stands, such as `keyraft_store::clients::FIND`; it names the statement in errors.
+    /// Its path, such as `keyraft_store::clients::FIND`, which names the statement in errors.
     pub name: &'static str,
     /// Its text, with `$n` parameters.
     pub text: &'static str,
-    /// Whether the database keeps its plan. A plan that fits all values is bad for statements with many
-    /// optional conditions: those are planned for their values each time.
+    /// Whether the database caches its plan. A generic plan is bad for statements with many optional conditions, so
+    /// those are planned for their arguments each time.
     pub(crate) is_kept: bool,
 }
 
 impl Sql {
-    /// A statement whose plan is kept.
+    /// Creates a statement whose plan is cached.
     pub(crate) const fn new(name: &'static str, text: &'static str) -> Self {
         Self { name, text, is_kept: true }
     }
 
-    /// The same, planned anew each time.
+    /// Returns the same statement, planned at each execution.
     pub(crate) const fn planned_anew(self) -> Self {
         Self { is_kept: false, ..self }
     }

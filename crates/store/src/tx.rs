@@ -1,8 +1,8 @@
-//! Transactions: a closure that is run whole, again where the database asks for it.
+//! Runs closures as transactions, and retries them when the database requires it.
 //!
-//! The closure must have no effect but through its [`Tx`]. Isolation is SERIALIZABLE on every database, but for
-//! imports; the code must be right under READ COMMITTED all the same. What was changed is noted on the way ([`notes`]) and
-//! written into `change` before COMMIT, which also tells what became of a COMMIT whose answer was lost.
+//! The closure must have no effect except through its [`Tx`]. Isolation is SERIALIZABLE on every database, except for
+//! imports; the code must still be correct under READ COMMITTED. Changed entities are collected ([`notes`]) and written
+//! to `change` before COMMIT. Those rows also show whether a COMMIT whose response was lost took effect.
 
 use std::{
     sync::{Arc, Mutex as StdMutex, PoisonError},
@@ -32,18 +32,18 @@ statements! {
 
 const BEGIN_LITE: &str = "BEGIN IMMEDIATE";
 const COMMIT: &str = "COMMIT";
-/// How often work is done that the database gives up.
+/// The maximum number of runs of work that the database aborts.
 pub(crate) const MAX_RUNS: u32 = 8;
 const MAX_TIME: Duration = Duration::from_secs(10);
-/// How long to ask what became of a COMMIT.
+/// The time allowed for finding out the outcome of a COMMIT.
 const LOOK_UP: Duration = Duration::from_secs(2);
 
-/// How a transaction that writes is kept apart from others on PostgreSQL and CockroachDB. SQLite has one writer.
+/// The isolation level of a write transaction on PostgreSQL and CockroachDB. SQLite has a single writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Isolation {
-    /// As if it ran alone: where others read what it writes and write what it reads, it is begun anew.
+    /// Behaves as if it ran alone, and is retried after a read-write conflict with another transaction.
     Serializable,
-    /// It sees what others commit meanwhile, and is not begun anew over it.
+    /// Sees concurrent commits, and is not retried because of them.
     ReadCommitted,
 }
 
@@ -60,14 +60,14 @@ struct Shared {
     sealer: Arc<dyn Sealer>,
 }
 
-/// An open transaction. Clones are the same transaction; after its end every statement is refused.
+/// An open transaction. Clones share it; once it has ended, every statement fails.
 #[derive(Clone)]
 pub struct Tx(Arc<Shared>);
 
 enum End {
     Done(Outcome),
     Again(Failed),
-    /// No answer to COMMIT came.
+    /// The response to COMMIT was lost.
     InDoubt(Doubt),
 }
 
@@ -79,7 +79,7 @@ struct Doubt {
 }
 
 impl Doubt {
-    /// The id of its first change.
+    /// Returns the id of its first change.
     fn mark(&self) -> Option<String> {
         self.changes.first().map(|change| change.id.clone())
     }
@@ -88,11 +88,11 @@ impl Doubt {
 impl Db {
     /// Runs `body` in a transaction and commits what it did if it returns `Ok`; rolls back otherwise.
     ///
-    /// `body` is run again from its start (at most 8 times in 10 s) when the database says so, so it must change
-    /// nothing but through its [`Tx`].
+    /// `body` is retried from its start (at most 8 runs in 10 s) when the database requires it, so it must have no
+    /// effect except through its [`Tx`].
     ///
     /// # Errors
-    /// What `body` returned; [`Error::Unavailable`], [`Error::OutcomeUnknown`].
+    /// The error of `body`; [`Error::Unavailable`], [`Error::OutcomeUnknown`].
     pub async fn write<T, E, F, R>(&self, body: F) -> Result<T, E>
     where
         F: Fn(Tx) -> R + Sync,
@@ -103,9 +103,10 @@ impl Db {
         restore(self.write_boxed(MAX_TIME, Isolation::Serializable, &|tx| erase(body(tx))).await)
     }
 
-    /// As [`Db::write`] for work that takes longer than anybody waits for an answer, such as an import: it is run again
-    /// as often, however long that takes. On a server in use something is always written meanwhile: what only adds
-    /// rows that nobody else knows had better be [`Isolation::ReadCommitted`].
+    /// Like [`Db::write`], for long work such as an import: the number of runs is the same, but there is no time limit.
+    ///
+    /// A busy server always has concurrent writes, so work that only inserts rows unknown to others should use
+    /// [`Isolation::ReadCommitted`].
     ///
     /// # Errors
     /// As [`Db::write`].
@@ -142,7 +143,7 @@ impl Db {
                 (End::Done(Ok(value)), _) => return Ok(value),
                 (End::Done(Err(error)), None) => return Err(error),
                 (End::Done(Err(error)), Some(earlier)) => {
-                    // The earlier run may have been committed meanwhile, and this one failed over that.
+                    // The earlier run may have committed in the meantime and caused this one to fail.
                     return self.look_up(earlier).await?.map_err(|_| error);
                 }
                 (End::InDoubt(now), None) => match self.look_up(now).await? {
@@ -152,7 +153,7 @@ impl Db {
                         Error::OutcomeUnknown.into()
                     }
                 },
-                // One of two was committed, or none.
+                // At most one of the two runs was committed.
                 (End::InDoubt(_), Some(_)) => return Err(Error::OutcomeUnknown.into()),
                 (End::Again(error), earlier) => {
                     doubt = earlier;
@@ -166,10 +167,10 @@ impl Db {
         }
     }
 
-    /// Runs `body` over one snapshot of the database; what it writes is refused or rolled back.
+    /// Runs `body` on one snapshot of the database. Writes are rejected or rolled back.
     ///
     /// # Errors
-    /// What `body` returned; [`Error::Unavailable`].
+    /// The error of `body`; [`Error::Unavailable`].
     pub async fn read<T, E, F, R>(&self, body: F) -> Result<T, E>
     where
         F: Fn(Tx) -> R + Sync,
@@ -206,7 +207,8 @@ impl Db {
         }
     }
 
-    /// A run after one in doubt marks its first change with that one's `mark`, so that at most one of them commits.
+    /// Runs the transaction once. After a run in doubt, the first change reuses that run's id (`mark`), so that at most
+    /// one of them commits.
     async fn run_once(&self, body: &Body<'_>, isolation: Isolation, mark: Option<String>) -> End {
         let tx = match self.begin(Some(isolation)).await {
             Ok(tx) => tx,
@@ -243,11 +245,11 @@ impl Db {
         }
     }
 
-    /// Finds out whether a COMMIT whose answer was lost happened: its `change` rows tell. Gives the doubt back
-    /// when it did not happen so far.
+    /// Checks in the `change` rows whether a COMMIT whose response was lost took effect. Returns the doubt if it has
+    /// not so far.
     ///
     /// # Errors
-    /// [`Error::OutcomeUnknown`] when nothing can be found out.
+    /// [`Error::OutcomeUnknown`] when the outcome cannot be determined.
     async fn look_up(&self, doubt: Doubt) -> Result<Result<Value, Doubt>, Error> {
         let Some(change) = doubt.changes.first() else { return Err(Error::OutcomeUnknown) };
         let asked = Instant::now();
@@ -301,7 +303,7 @@ impl Db {
 }
 
 impl Tx {
-    /// What kind of database it is in.
+    /// Returns the database's flavor.
     pub(crate) fn flavor(&self) -> Flavor {
         self.0.flavor
     }
@@ -320,13 +322,13 @@ impl Tx {
         traced(sql.name, self.flavor(), run)
     }
 
-    /// Notes that an entity changed. `ver` is its new version where the statement told it; otherwise its row is
-    /// given a new version at the end.
+    /// Records that an entity changed. `ver` is its new version if the statement returned one; otherwise the row's
+    /// version is incremented before the commit.
     pub(crate) fn changed(&self, kind: Kind, realm: &str, entity: &str, ver: Option<i64>) {
         self.notes(|notes| notes.add(kind, realm, entity, ver));
     }
 
-    /// Notes that a realm was inserted: caches know nothing of it yet, so what is in it needs no note.
+    /// Records that a realm was inserted. No cache holds it yet, so changes within it need not be recorded.
     pub(crate) fn realm_is_new(&self, realm: &str) {
         self.notes(|notes| notes.realm_is_new(realm));
     }
@@ -340,13 +342,13 @@ impl Tx {
     }
 
     fn failed(&self, statement: &'static str, error: sqlx::Error) -> Error {
-        // The first one counts: what follows in the same transaction is only its echo.
+        // Keep the first failure: later ones in the same transaction are only its consequences.
         let mut failure = self.0.failure.lock().unwrap_or_else(PoisonError::into_inner);
         failure.get_or_insert(Failure::of(&error));
         Error::from_driver(statement, error)
     }
 
-    /// Gives noted entities their new versions and writes the `change` rows, the first one under the id `mark`.
+    /// Assigns new versions to the changed entities and writes the `change` rows, the first one with the id `mark`.
     async fn write_changes(&self, mut mark: Option<String>) -> Result<Vec<Change>, Error> {
         let noted = self.notes(Notes::take);
         let mut changes = Vec::with_capacity(noted.len());
@@ -386,13 +388,13 @@ impl Tx {
         }
     }
 
-    /// The version that a row inserted now starts with: the time, so that versions rise over deletion too.
+    /// Returns the initial version of a new row: the current time, so that versions also increase across deletion.
     pub(crate) fn first_ver() -> i64 {
         clock::now_ms()
     }
 
-    /// The version that announces the deletion of a row at `ver`. It must be higher for caches to drop the row, even if
-    /// the node that inserted it had a clock ahead of this one's.
+    /// Returns the version that announces the deletion of a row at `ver`. It must be higher for caches to drop the row,
+    /// even if the node that inserted it had a clock ahead of this one's.
     pub(crate) fn deleted_ver(ver: i64) -> i64 {
         Self::first_ver().max(ver.saturating_add(1))
     }
@@ -427,7 +429,8 @@ fn unavailable(statement: &'static str) -> Error {
     Error::Unavailable { statement, source: None }
 }
 
-/// 5 to 500 ms, doubling, with jitter: two transactions that collided must not collide again.
+/// Returns the backoff before a retry: 5 to 500 ms, doubling, with jitter so that two transactions do not collide
+/// again.
 pub(crate) fn pause(run: u32) -> Duration {
     let most = (5_u64 << run.min(7)).min(500);
     Duration::from_millis(rand::random_range(5..=most))

@@ -1,7 +1,7 @@
-//! Users: their rows, the roles they hold and the groups they stand in.
+//! Stores users with their role mappings and group memberships.
 //!
-//! A user's key, name and address are columns; what is searched has folded copies (NFKC, lower case), used for
-//! search alone. Attributes have rows too, for `q`. Search itself is in [`search()`].
+//! A user's id, username and email address are columns. Searchable fields have folded copies (NFKC, lower case) that
+//! are used only for search, and attributes have their own rows, for `q`. The search itself is in [`search()`].
 
 use keyraft_model::{ClientUuid, Consent, CredentialSummary, GroupId, RealmId, RoleId, User, UserId, text};
 
@@ -61,16 +61,16 @@ statements! {
     LEAVE_GROUP = "DELETE FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 AND grp_id = $3";
 }
 
-/// A user with the roles that he holds directly, the groups that he stands in directly, and his consents.
+/// A user with their direct roles, direct groups and consents.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct UserRecord {
     /// The user.
     pub user: User,
-    /// Roles given to him.
+    /// The directly assigned roles.
     pub roles: Vec<RoleId>,
-    /// Groups that he is a member of.
+    /// The groups of which the user is a direct member.
     pub groups: Vec<GroupId>,
-    /// What he allowed clients.
+    /// The consents granted to clients.
     pub consents: Vec<Consent>,
     /// The user's credentials without their secrets, preferred ones first. `None` means unknown, as in the disk cache
     /// of an earlier release.
@@ -78,7 +78,7 @@ pub struct UserRecord {
     pub credentials: Option<Vec<CredentialSummary>>,
 }
 
-/// The user of that id with roles, groups, consents and credential summaries, in one statement.
+/// Loads a user by id with roles, groups, consents and credential summaries, in one statement.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -102,7 +102,7 @@ pub async fn load(
     Ok(ver.map(|ver| Versioned { value: record, ver }))
 }
 
-/// The user of that id.
+/// Finds a user by id.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -110,7 +110,7 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &UserId) -> Result<Opti
     one(on, FIND, args![realm.as_str(), id.as_str()]).await
 }
 
-/// The user of that name; case is ignored.
+/// Finds a user by case-insensitive username.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -122,8 +122,8 @@ pub async fn find_by_username(
     one(on, FIND_BY_USERNAME, args![realm.as_str(), text::lower(username)]).await
 }
 
-/// The user of that e-mail address, case ignored. Where a realm allows doubles and several users have it, nobody:
-/// an address that names two people names neither.
+/// Finds a user by case-insensitive email address. Returns `None` if the realm allows duplicates and several users have
+/// it.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -136,7 +136,7 @@ pub async fn find_by_email(
     Ok(if users.len() == 1 { users.pop() } else { None })
 }
 
-/// The users of that e-mail address, case ignored, by name, at most `max`.
+/// Returns up to `max` users with a case-insensitive email address, ordered by username.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -154,7 +154,7 @@ pub async fn list_by_email(
     rows.iter().map(|row| from_row(FIND_BY_EMAIL, row)).collect()
 }
 
-/// The service account of a client.
+/// Finds the service account of a client.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -166,7 +166,8 @@ pub async fn find_service_account(
     one(on, FIND_SERVICE, args![realm.as_str(), client.as_str()]).await
 }
 
-/// Users whose names come after `username`, service accounts included, by name: to walk a whole realm.
+/// Returns the users whose usernames follow `username`, in order and including service accounts, for iterating over a
+/// whole realm.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -180,12 +181,12 @@ pub async fn list_after(
     rows.iter().map(|row| from_row(AFTER, row)).collect()
 }
 
-/// Inserts a user, name and address in lower case, and returns his version.
+/// Inserts a user, with the username and email address in lower case, and returns the version.
 ///
-/// `unique_email`: whether the realm refuses a second user of the same address.
+/// `unique_email` is whether the realm rejects duplicate email addresses.
 ///
 /// # Errors
-/// [`Error::Conflict`] when his id, name, or unique address is taken.
+/// [`Error::Conflict`] when the id, username or unique email address is taken.
 pub async fn insert(tx: &Tx, realm: &RealmId, user: &User, unique_email: bool) -> Result<i64, Error> {
     let ver = Tx::first_ver();
     let user = folded(user);
@@ -203,10 +204,10 @@ pub async fn insert(tx: &Tx, realm: &RealmId, user: &User, unique_email: bool) -
     Ok(ver)
 }
 
-/// Replaces a user, name and address in lower case, and returns his new version.
+/// Updates a user, with the username and email address in lower case, and returns the new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is not his version any more, or the name or unique address is taken.
+/// [`Error::Conflict`] when `ver` is stale, or the username or unique email address is taken.
 pub async fn update(
     tx: &Tx,
     realm: &RealmId,
@@ -232,7 +233,7 @@ pub async fn update(
     Ok(ver)
 }
 
-/// Deletes a user with all that is his. Says whether he was there.
+/// Deletes a user with all their rows, and returns whether they existed.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -247,7 +248,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
     Ok(true)
 }
 
-/// The groups that a user stands in directly.
+/// Returns the groups of which a user is a direct member.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -266,7 +267,7 @@ pub async fn join_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId) 
     Ok(())
 }
 
-/// Takes a user out of a group. Says whether he was in it.
+/// Removes a user from a group, and returns whether they were a member.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -275,7 +276,7 @@ pub async fn leave_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId)
     Ok(tx.exec(LEAVE_GROUP, args![realm.as_str(), id.as_str(), group.as_str()]).await? > 0)
 }
 
-/// Notes that something of a user changed, so that copies of him are dropped.
+/// Marks a user as changed, so that caches drop them.
 pub(crate) fn touch(tx: &Tx, realm: &RealmId, id: &UserId) {
     tx.changed(Kind::User, realm.as_str(), id.as_str(), None);
 }
@@ -293,7 +294,7 @@ fn folded(user: &User) -> User {
     User { username: text::lower(&user.username), email, ..user.clone() }
 }
 
-/// All of [`INSERT`].
+/// Returns the arguments of [`INSERT`].
 fn row(realm: &RealmId, user: &User, unique_email: bool, ver: i64) -> Result<Vec<Arg>, Error> {
     let mut args = args![realm.as_str(), user.id.as_str()];
     args.extend(columns(user, unique_email)?);
@@ -301,7 +302,7 @@ fn row(realm: &RealmId, user: &User, unique_email: bool, ver: i64) -> Result<Vec
     Ok(args)
 }
 
-/// `username` to `doc`, in the order of the statements.
+/// Returns the columns from `username` to `doc`, in the order of the statements.
 fn columns(user: &User, unique_email: bool) -> Result<Vec<Arg>, Error> {
     let email = user.email.as_deref().unwrap_or_default();
     let client = user.service_account_client.as_ref().map_or("", |client| client.as_str());
@@ -325,7 +326,7 @@ async fn insert_attributes(tx: &Tx, realm: &RealmId, user: &User) -> Result<(), 
     bulk::insert(tx, INSERT_ATTRIBUTE, attributes(realm, user)).await
 }
 
-/// The rows of a user's attributes.
+/// Returns the rows of a user's attributes.
 fn attributes(realm: &RealmId, user: &User) -> Vec<Vec<Arg>> {
     let of = |(name, values): (&String, &Vec<String>)| {
         let row = |(pos, value): (i64, &String)| {
@@ -337,7 +338,7 @@ fn attributes(realm: &RealmId, user: &User) -> Vec<Vec<Arg>> {
     user.attributes.iter().flat_map(of).collect()
 }
 
-/// Users of a realm are counted in 16 rows, so that writers rarely meet.
+/// Adjusts a realm's user count, which is spread over 16 rows so that writers rarely conflict.
 async fn count_up(tx: &Tx, realm: &RealmId, id: &UserId, by: i64) -> Result<(), Error> {
     tx.exec(COUNT_UP, args![realm.as_str(), bucket(id), by]).await.map(|_| ())
 }

@@ -1,15 +1,15 @@
-//! Reads `Accept` the two ways that Keycloak does.
+//! Parses `Accept` headers, choosing between HTML and JSON in the two ways that Keycloak does.
 
 use http::{HeaderMap, header};
 
-/// Whether an error of a machine's endpoint may be shown as a page: only when `text/html` is named.
+/// Whether `text/html` is listed explicitly. Only then may an API endpoint show its error as a page.
 pub fn names_html(headers: &HeaderMap) -> bool {
     ranges(headers).iter().any(|(kind, _)| kind == "text/html")
 }
 
-/// Whether an error of a person's endpoint must be JSON: when JSON is the best thing that is asked for.
+/// Whether JSON has the highest weight, in which case a browser endpoint returns its error as JSON.
 ///
-/// No `Accept`, `*/*` and `text/html` mean a page; of equal weights the first one named wins.
+/// A missing `Accept`, `*/*` and `text/html` mean a page. Among equal weights, the first one wins.
 pub fn prefers_json(headers: &HeaderMap) -> bool {
     let ranges = ranges(headers);
     let best = ranges.iter().fold(None::<&(String, u32)>, |best, range| match best {
@@ -19,14 +19,14 @@ pub fn prefers_json(headers: &HeaderMap) -> bool {
     best.is_some_and(|(kind, _)| kind == "application/json" || kind == "application/*")
 }
 
-/// Whether an encoding is accepted: named with a weight above nothing, or covered by a star.
+/// Whether an encoding is accepted: listed with a nonzero weight, or covered by `*`.
 pub fn encoding(headers: &HeaderMap, name: &str) -> bool {
     let ranges = weighted(headers, header::ACCEPT_ENCODING);
     let weight = |wanted: &str| ranges.iter().find(|(kind, _)| kind == wanted).map(|(_, weight)| *weight);
     weight(name).or_else(|| weight("*")).is_some_and(|weight| weight > 0)
 }
 
-/// The languages of `Accept-Language`, the most wanted first; those of weight 0 left out.
+/// Returns the languages of `Accept-Language` by descending weight, omitting those with weight 0.
 pub fn languages(headers: &HeaderMap) -> Vec<String> {
     let mut ranges = weighted(headers, header::ACCEPT_LANGUAGE);
     ranges.retain(|(tag, weight)| *weight > 0 && tag != "*");
@@ -38,8 +38,8 @@ fn ranges(headers: &HeaderMap) -> Vec<(String, u32)> {
     weighted(headers, header::ACCEPT)
 }
 
-/// Every range of a weighted list in lower case with its weight in thousandths. At most 64 are read:
-/// the list is the caller's, and nobody honest sends more.
+/// Returns the lowercased ranges of a weighted list, with weights in thousandths. At most 64 are read, because the
+/// caller controls the list.
 fn weighted(headers: &HeaderMap, name: http::HeaderName) -> Vec<(String, u32)> {
     let lines = headers.get_all(name).iter().filter_map(|line| line.to_str().ok());
     lines.flat_map(|line| line.split(',')).take(64).filter_map(range).collect()

@@ -1,9 +1,8 @@
 //! Styles, scripts and icons: compiled in, joined and hashed once.
 //!
-//! A file's address holds a hash of its bytes, so it may be cached for a year and never be stale. A page
-//! made by a node of another release asks for another hash: it gets our file of that name, uncached,
-//! because a page without styles is worse than one with slightly newer ones. Nothing is read from disk
-//! at run time, and no name from a request ever becomes a path.
+//! A file's URL contains a hash of its content, so it can be cached for a year without going stale. A page from a node
+//! of another release requests another hash and gets our file of that name, uncached, because slightly different styles
+//! are better than none. Nothing is read from disk at run time, and no request ever determines a file path.
 //!
 //! These are the only responses that are compressed. Pages and JSON hold secrets beside text that an attacker can
 //! choose, and their compressed length would reveal those secrets (BREACH).
@@ -28,19 +27,19 @@ use crate::accept;
 /// A file that pages refer to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asset {
-    /// Styles of every page on the way in and out.
+    /// The styles of the login and logout pages.
     SignInStyle,
-    /// Styles of the console and the account pages.
+    /// The styles of the console and the account pages.
     ConsoleStyle,
-    /// Show password, Caps Lock hint, busy label, copy.
+    /// The script for showing the password, the Caps Lock hint, the busy label and copying.
     SignInScript,
-    /// Sends the one form of a page that only passes a message on.
+    /// Submits the form of a page that only forwards a message.
     SubmitScript,
-    /// Follows the link of the sign-out page once every application was told.
+    /// Follows the link of the logout page once every client has been notified.
     SignOutScript,
     /// Sends the registration form after an invisible reCAPTCHA.
     RecaptchaScript,
-    /// The mark, as the icon of the browser's tab.
+    /// The logo, used as the favicon.
     Mark,
 }
 
@@ -72,7 +71,7 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     ]
 });
 
-/// The address of a file below the server's root, with a hash of its content: `/resources/{hash}/{name}`.
+/// Returns the path of a file below the server's root, with a hash of its content: `/resources/{hash}/{name}`.
 pub fn path(asset: Asset) -> &'static str {
     &FILES[asset as usize].path
 }
@@ -107,12 +106,12 @@ async fn with_length(response: Response<CompressionBody<Body>>) -> Response {
     }
 }
 
-/// A page's markup with its files' addresses made relative, to be opened from a folder that holds [`files`].
+/// Makes the asset URLs in a page relative, so that it can be opened from a directory that contains [`files`].
 pub fn with_files_beside(html: &str) -> String {
     FILES.iter().fold(html.to_owned(), |html, file| html.replace(&file.path, file.name))
 }
 
-/// Every file's name and bytes: for looking at pages without a server.
+/// Returns the name and bytes of every file, for viewing pages without a server.
 pub fn files() -> impl Iterator<Item = (&'static str, &'static [u8])> {
     FILES.iter().map(|file| (file.name, &*file.raw))
 }

@@ -1,9 +1,9 @@
-//! Cookies of one realm: read strictly, written safely.
+//! Reads and writes the cookies of one realm.
 //!
-//! Over https a cookie of ours is `__Host-{name}.{realm}`: the prefix keeps other hosts of the domain and plain
-//! http from planting it, the realm in the name keeps realms apart. Over plain http, where browsers refuse that
-//! prefix, it is `{name}.{realm}` on the realm's path. Keycloak's own names are kept where scripts read them.
-//! A name that arrives twice counts as absent: one of the two was planted, and we cannot tell which.
+//! Over HTTPS, our cookies are named `__Host-{name}.{realm}`: the prefix prevents cookie injection from sibling hosts
+//! and plain HTTP, and the suffix separates realms. Over plain HTTP, where browsers reject that prefix, the name is
+//! `{name}.{realm}` on the realm's path. Keycloak's names are kept where scripts read them. A name that arrives twice
+//! counts as absent, because either value may have been injected.
 
 use axum::response::{IntoResponseParts, ResponseParts};
 use bytes::Bytes;
@@ -13,42 +13,42 @@ use sha2::{Digest as _, Sha256};
 
 use crate::extract::RequestOrigin;
 
-/// When a browser sends a cookie along with requests that other sites cause.
+/// The `SameSite` attribute of a cookie.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SameSite {
-    /// Only when the person navigates here.
+    /// Sent cross-site only on top-level navigation.
     Lax,
-    /// Always; needs https, over plain http it becomes `Lax`.
+    /// Always sent. It requires HTTPS and becomes `Lax` over plain HTTP.
     None,
 }
 
-/// What a cookie is called and who may read it. One constant for each cookie.
+/// The name and attributes of a cookie. Each cookie has one constant.
 #[derive(Clone, Copy, Debug)]
 pub struct Cookie {
     /// The name without prefix and realm.
     pub name: &'static str,
     /// Whether scripts of our pages may read it.
     pub scripts: bool,
-    /// Whether other sites' requests bring it.
+    /// Whether cross-site requests include it.
     pub same_site: SameSite,
     /// Whether Keycloak's name and path are kept as they are, because its scripts look for them.
     pub keycloak: bool,
 }
 
-/// How long a browser keeps a cookie.
+/// The lifetime of a cookie.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lifetime {
     /// Until the browser closes.
     Browser,
-    /// That long, in whole seconds.
+    /// This duration, in whole seconds.
     For(DurationMs),
 }
 
-/// The language that a person chose; Keycloak's name, since its pages set it too.
+/// The language that the user chose. It has Keycloak's name, because Keycloak's pages set it too.
 pub const LOCALE: Cookie =
     Cookie { name: "KEYCLOAK_LOCALE", scripts: false, same_site: SameSite::None, keycloak: true };
 
-/// The cookies that a request brought for one realm, and those that the answer will set.
+/// The request's cookies for one realm, and the changes that the response will set.
 #[derive(Clone)]
 pub struct CookieJar {
     came: Vec<(String, String)>,
@@ -58,7 +58,7 @@ pub struct CookieJar {
     changes: Vec<HeaderValue>,
 }
 
-/// The most cookies that are read from one request.
+/// The maximum number of cookies that are read from one request.
 const MAX_COOKIES: usize = 100;
 
 impl CookieJar {
@@ -74,17 +74,18 @@ impl CookieJar {
         }
     }
 
-    /// The value of a cookie; nothing when it is absent or came twice.
+    /// Returns the value of a cookie; `None` if it is absent or repeated.
     pub fn get(&self, cookie: Cookie) -> Option<&str> {
         self.only(&self.name(cookie, ""))
     }
 
-    /// The value of one of a family of cookies, told apart by `part`.
+    /// Returns the value of one cookie of a family, identified by `part`.
     pub fn get_part(&self, cookie: Cookie, part: &str) -> Option<&str> {
         self.only(&self.name(cookie, part))
     }
 
-    /// The parts of all cookies of a family that came, each once; browsers send the oldest first (RFC 6265 section 5.4).
+    /// Returns the distinct parts of a family's received cookies. Browsers send the oldest first (RFC 6265 section
+    /// 5.4).
     pub fn parts(&self, cookie: Cookie) -> Vec<String> {
         let prefix = format!("{}.", self.name(cookie, ""));
         let parts = self.came.iter().filter_map(|(name, _)| name.strip_prefix(&prefix));
@@ -92,7 +93,7 @@ impl CookieJar {
         parts.filter(|part| seen.insert(*part)).map(str::to_owned).collect()
     }
 
-    /// Sets a cookie. A value that is no cookie text is not sent and said so in the log.
+    /// Sets a cookie. An invalid value is logged and not sent.
     pub fn set(&mut self, cookie: Cookie, value: &str, lifetime: Lifetime) {
         self.set_part(cookie, "", value, lifetime);
     }
@@ -107,18 +108,18 @@ impl CookieJar {
         self.change(cookie, &name, value, &age);
     }
 
-    /// Makes the browser forget a cookie.
+    /// Deletes a cookie.
     pub fn clear(&mut self, cookie: Cookie) {
         self.clear_part(cookie, "");
     }
 
-    /// Makes the browser forget one of a family of cookies.
+    /// Deletes one cookie of a family.
     pub fn clear_part(&mut self, cookie: Cookie, part: &str) {
         let name = self.name(cookie, part);
         self.change(cookie, &name, "", "; Max-Age=0");
     }
 
-    /// Puts the changes on an answer.
+    /// Adds the changes to a response's headers.
     pub fn apply(&self, headers: &mut HeaderMap) {
         for change in &self.changes {
             headers.append(header::SET_COOKIE, change.clone());
@@ -137,7 +138,7 @@ impl CookieJar {
         let line = format!("{name}={value}; Path={path}{age}{secure}{readable}; SameSite={same_site}");
         match HeaderValue::try_from(line) {
             Ok(line) if value.bytes().all(is_octet) => self.changes.push(line),
-            _ => tracing::error!(cookie = cookie.name, "a value that is no cookie text was not sent"),
+            _ => tracing::error!(cookie = cookie.name, "invalid cookie value; cookie not set"),
         }
     }
 
@@ -167,20 +168,22 @@ impl IntoResponseParts for CookieJar {
 }
 
 impl std::fmt::Debug for CookieJar {
-    /// Names only: the values are sessions.
+    /// Shows only the names, because the values are credentials.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.came.iter().map(|(name, _)| name)).finish()
     }
 }
 
-/// Names and values of a request's cookies. One that is not ASCII, which any site of the domain may set, costs no other.
+/// Returns the names and values of a request's cookies. A non-ASCII cookie, which any site of the domain may set, does
+/// not affect the others.
 pub(crate) fn pairs(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
     let pairs = headers
         .get_all(header::COOKIE)
         .into_iter()
         .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
     let pairs = pairs.filter_map(|pair| str::from_utf8(pair).ok()?.split_once('='));
-    // Not Unicode's blanks: behind one, a neighbour could set a name that browsers keep for this host.
+    // Trims only ASCII whitespace: behind a Unicode space, a sibling host could set a name that browsers reserve for
+    // this host.
     pairs.map(|(name, value)| (name.trim_ascii(), unquoted(value.trim_ascii()))).take(MAX_COOKIES)
 }
 
@@ -193,7 +196,7 @@ fn is_octet(byte: u8) -> bool {
     byte.is_ascii_graphic() && !matches!(byte, b',' | b';' | b'\\')
 }
 
-/// A realm's name as part of a cookie's name: plain characters stay, the rest is `%XX`; a long one is a digest.
+/// Encodes a realm name for a cookie name: unsafe characters become `%XX`, and a long name becomes a digest.
 fn in_name(realm: &str) -> String {
     let plain = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     let name: String = realm

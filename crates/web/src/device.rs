@@ -1,7 +1,6 @@
-//! What a browser calls itself, in few words.
+//! Derives a short device name from `User-Agent`.
 //!
-//! Shown to people who look for devices they do not know, and nothing is decided by it: whoever wants to
-//! pass for another browser can.
+//! It is shown to users who look for unfamiliar devices. No decision depends on it, because it can be spoofed.
 
 use http::HeaderValue;
 
@@ -31,7 +30,8 @@ const SYSTEMS: [(&str, &str); 8] = [
     ("Linux", "Linux"),
 ];
 
-/// Browser and system as `Firefox/Linux`, or the first word of another program; empty when it says nothing.
+/// Returns the browser and system, such as `Firefox/Linux`, or the first word for another program; empty without a user
+/// agent.
 pub fn name(user_agent: Option<&HeaderValue>) -> String {
     let agent = user_agent.and_then(|value| value.to_str().ok()).unwrap_or_default();
     let find = |table: &[(&str, &'static str)]| {

@@ -1,7 +1,7 @@
-//! What handlers read from a request.
+//! The extractors that handlers read requests with.
 //!
-//! Fields keep their order and their duplicates, because a parameter that arrives twice is refused in most
-//! protocols and a map would hide it. Everything has a limit before it is read.
+//! Fields keep their order and duplicates, because most protocols reject a repeated parameter and a map would hide it.
+//! All input is bounded before it is read.
 
 mod fields;
 mod locales;

@@ -1,4 +1,4 @@
-//! Answers for what no handler answered: no such path, wrong method, a panic, an unusable host.
+//! The responses for failures outside handlers: an unknown path, a wrong method, a panic or an invalid host.
 
 use std::sync::Arc;
 
@@ -14,31 +14,31 @@ use crate::pages::{ErrorPage, json};
 use crate::{RequestId, accept, time};
 
 tokio::task_local! {
-    /// The request that this task answers, for pages of failures: they are made where no handler is at hand.
+    /// The request that this task handles, for failure pages that are rendered outside a handler.
     pub(crate) static HERE: Here;
 }
 
-/// What pages of failures must know of a request.
+/// The request data that failure pages need.
 #[derive(Clone, Debug)]
 pub(crate) struct Here {
-    /// The path before everything that is served: pages link to assets.
+    /// The server's path prefix, for links to assets.
     pub(crate) root: Arc<str>,
-    /// Its id.
+    /// The request id.
     pub(crate) id: RequestId,
 }
 
-/// For `Router::fallback`: 404, a page for those who name HTML, Keycloak's JSON for the others.
+/// Responds with 404 as `Router::fallback`: a page if the caller accepts HTML, and Keycloak's JSON otherwise.
 pub async fn not_found(request: Request) -> Response {
     let id = request.extensions().get::<RequestId>().copied();
     no_page(request.headers(), id, "Unable to find matching target resource method")
 }
 
-/// For `Router::method_not_allowed_fallback`: 405 as Keycloak says it.
+/// Responds with Keycloak's 405 as `Router::method_not_allowed_fallback`.
 pub async fn wrong_method() -> Response {
     json(StatusCode::METHOD_NOT_ALLOWED, &json!({ "error": "HTTP 405 Method Not Allowed" }))
 }
 
-/// 404 with that `error` in JSON, or the page that says so.
+/// Responds with 404, as JSON with this `error` or as a page.
 pub fn no_page(asked: &HeaderMap, id: Option<RequestId>, error: &str) -> Response {
     if accept::names_html(asked) {
         return page(asked, StatusCode::NOT_FOUND, "pageNotFound", id);
@@ -46,7 +46,7 @@ pub fn no_page(asked: &HeaderMap, id: Option<RequestId>, error: &str) -> Respons
     json(StatusCode::NOT_FOUND, &json!({ "error": error }))
 }
 
-/// 500: something went wrong, an id, and nothing else. The reason is in the log under the same id.
+/// Responds with a generic 500 and the request id. The cause is logged under the same id.
 pub fn internal(asked: &HeaderMap, id: Option<RequestId>) -> Response {
     if accept::names_html(asked) {
         return page(asked, StatusCode::INTERNAL_SERVER_ERROR, "internalServerError", id);
@@ -59,7 +59,7 @@ pub fn internal(asked: &HeaderMap, id: Option<RequestId>) -> Response {
     json(StatusCode::INTERNAL_SERVER_ERROR, &body)
 }
 
-/// 503: this node cannot know the answer now; another may, or this one soon.
+/// Responds with 503: this node cannot serve the request now, but another node or a retry may.
 pub(crate) fn unavailable(asked: &HeaderMap, id: RequestId) -> Response {
     let mut response = if accept::names_html(asked) {
         page(asked, StatusCode::SERVICE_UNAVAILABLE, "tryAgainLater", Some(id))

@@ -1,14 +1,14 @@
-//! Refuses addresses that two readers could read differently.
+//! Rejects URLs that a proxy and the server could interpret differently.
 //!
-//! `..`, `//` and `;` are how rules for `/admin` or a redirect's path have been walked around: a proxy
-//! judges one path and the server serves another. Encoded dots count as dots. Control characters in a query are
-//! what injections are made of, and nobody's value. The answers are Keycloak's.
+//! `..`, `//` and `;` have been used to bypass rules for `/admin` or for a redirect's path: the proxy checks one path
+//! and the server serves another. Encoded dots count as dots. Control characters in a query are rejected to prevent
+//! injection. The responses are Keycloak's.
 
 use axum::response::{IntoResponse as _, Response};
 use http::{StatusCode, Uri, header};
 use percent_encoding::percent_decode_str;
 
-/// The refusal for an address, or nothing when it is as plain as it should be.
+/// Returns the error response for an ambiguous URL, or `None` if it is safe.
 pub fn refuse(uri: &Uri) -> Option<Response> {
     let path = uri.path();
     let json = "application/json; charset=UTF-8";
@@ -24,8 +24,8 @@ pub fn refuse(uri: &Uri) -> Option<Response> {
     Some((StatusCode::BAD_REQUEST, [(header::CONTENT_TYPE, kind)], body).into_response())
 }
 
-/// The address without empty segments, dot segments (RFC 3986 section 5.2.4) and matrix parameters, or `None` if it
-/// has none. For operators who accept such paths.
+/// Removes empty segments, dot segments (RFC 3986 section 5.2.4) and matrix parameters; `None` if there are none. For
+/// operators who accept such paths.
 pub fn normalize(uri: &Uri) -> Option<Uri> {
     let path = uri.path();
     if !path.contains("//") && !path.contains(';') && !path.split('/').any(is_dots) {
@@ -37,7 +37,7 @@ pub fn normalize(uri: &Uri) -> Option<Uri> {
         match (is_dots(name), percent_decode_str(name).count()) {
             (false, 0) => {}
             (false, _) => segments.push(name),
-            // `..;` is a name to some proxies and a step up to others: it stays, and is refused.
+            // Some proxies read `..;` as a name and others as the parent, so it is kept and then rejected.
             (true, _) if name != segment => return None,
             (true, 1) => {}
             (true, _) => drop(segments.pop()),
@@ -57,13 +57,13 @@ const INVALID: &str =
 
 const BLOCKED: &str = r#"{"error":"Blocking invalid query parameter value"}"#;
 
-/// Whether a value holds a control character other than blanks and ends of lines.
+/// Whether a value contains a control character other than tab and line breaks.
 fn has_control(query: &str) -> bool {
     let values = query.split('&').filter_map(|pair| pair.split_once('=').map(|(_, value)| value));
     values.flat_map(percent_decode_str).any(|byte| byte < b' ' && !b"\t\n\r".contains(&byte))
 }
 
-/// Whether a segment means "here" or "above": plainly, or encoded with or without parameters.
+/// Whether a segment is `.` or `..`, literally or encoded, with or without parameters.
 fn is_dots(segment: &str) -> bool {
     let is_dots = |name: &str| name == "." || name == "..";
     if !segment.contains('%') {

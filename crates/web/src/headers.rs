@@ -1,23 +1,22 @@
-//! Security headers: a realm's own, as Keycloak sends them, and our stricter content policy on pages.
+//! Security headers: the realm's, as Keycloak sends them, and a stricter Content Security Policy on our pages.
 //!
-//! Keycloak decides by media types: JSON asked or answered gets everything but the content policy, a form
-//! asked or HTML answered gets that too, anything else neither policy nor `X-Frame-Options`. Our pages
-//! replace the realm's content policy by one that allows nothing but our own files, keeping only who may frame
-//! them. A realm's value that cannot be a header is replaced by the default, never dropped: a line break in it
-//! must not turn a protection off.
+//! Keycloak decides by media type: a JSON request or response gets every header except the policy, a form request or
+//! HTML response gets the policy too, and anything else gets neither the policy nor `X-Frame-Options`. Our pages
+//! replace the realm's policy with one that allows only our own files, keeping its `frame-ancestors`. A realm's invalid
+//! header value is replaced by the default rather than dropped, so that a line break cannot disable a protection.
 
 use axum::response::Response;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use keyraft_model::{Attributes, Realm};
 
-/// What a page needs of the content policy beyond our own files. Put into an answer's extensions.
+/// The sources that a page needs beyond our own files. It is stored in the response's extensions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ContentPolicy {
-    /// One of our pages whose forms may end at a client. It has no `form-action`: browsers apply that to the
-    /// whole chain of redirects after a POST, which would stop the way back to the client.
+    /// A page whose forms may redirect to a client. It has no `form-action`, because browsers apply that to every
+    /// redirect after a POST.
     #[default]
     Page,
-    /// One of our pages whose forms stay with us: account and console.
+    /// A page whose forms stay on this server: the account pages and the console.
     StaysHere,
     /// A page that loads frames of these origins, such as front-channel logout.
     Frames(Vec<String>),
@@ -34,7 +33,7 @@ pub struct BrowserHeaders {
     frame_options: Option<HeaderValue>,
     policy: Option<HeaderValue>,
     report_only: Option<HeaderValue>,
-    /// The directive with a blank before it; empty where the realm's policy has none.
+    /// The directive with a leading space; empty if the realm's policy has none.
     frame_ancestors: String,
 }
 
@@ -55,8 +54,8 @@ impl From<&Realm> for BrowserHeaders {
 }
 
 impl BrowserHeaders {
-    /// Reads the member `browserSecurityHeaders` of a realm; a missing key means Keycloak's default, an
-    /// empty value that the header is not sent.
+    /// Reads a realm's `browserSecurityHeaders`. A missing key means Keycloak's default, and an empty value omits the
+    /// header.
     pub fn read(map: &Attributes) -> Self {
         let value = |key: &str, default: &'static str| match map.get(key).map(|text| text.trim()) {
             Some("") => None,
@@ -83,9 +82,9 @@ impl BrowserHeaders {
         }
     }
 
-    /// Puts the headers on an answer to a body of that kind.
+    /// Adds the headers to the response to a request with this kind of body.
     ///
-    /// A header that the answer has already is left alone.
+    /// Headers that the response already has are kept.
     pub fn apply(&self, asked: BodyKind, response: &mut Response) {
         let policy = response.extensions().get::<ContentPolicy>().cloned();
         let kind = Kind::of(asked, response.headers());
@@ -111,8 +110,7 @@ impl BrowserHeaders {
         }
     }
 
-    /// The content policy of one of our pages. Inline script and style never run, so markup that slips
-    /// into a page does nothing.
+    /// Returns the policy of one of our pages. It forbids inline scripts and styles, so injected markup has no effect.
     fn page_policy(&self, policy: &ContentPolicy) -> HeaderValue {
         let mut scripts = String::new();
         let extra = match policy {
@@ -137,7 +135,7 @@ impl BrowserHeaders {
     }
 }
 
-/// Nothing but our own styles and scripts: for the case that an origin to frame is no header text.
+/// The fallback policy if a frame origin is not a valid header value: only our own styles and scripts.
 const STRICTEST: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; style-src 'self'; script-src 'self'; base-uri 'none'; frame-ancestors 'self';",
 );
@@ -150,19 +148,19 @@ enum Kind {
     Other,
 }
 
-/// What the body of a request is, as far as the headers of its answer depend on it.
+/// The kind of a request's body, as far as it affects the response headers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BodyKind {
     /// `application/json`.
     Json,
-    /// A form, whichever way it is encoded.
+    /// A form in any encoding.
     Form,
-    /// Anything else, and nothing.
+    /// Any other body, or none.
     Other,
 }
 
 impl BodyKind {
-    /// Of a request with those headers.
+    /// Classifies a request by its headers.
     pub fn of(headers: &HeaderMap) -> Self {
         if is(headers, "application/json") {
             Self::Json
@@ -196,7 +194,7 @@ fn set(headers: &mut HeaderMap, name: HeaderName, value: &HeaderValue) {
     headers.entry(name).or_insert_with(|| value.clone());
 }
 
-/// None is made up: browsers that find one look at `X-Frame-Options` no more, whether that says `DENY` or nothing.
+/// Extracts `frame-ancestors`. There is no default, because browsers that see the directive ignore `X-Frame-Options`.
 fn frame_ancestors(policy: Option<&HeaderValue>) -> String {
     let text = String::from_utf8_lossy(policy.map_or(&[], HeaderValue::as_bytes));
     let is_it = |directive: &&str| {

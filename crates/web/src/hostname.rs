@@ -1,9 +1,9 @@
-//! What the world calls this server, and who is asking.
+//! Resolves the server's public URLs and the client IP address of a request.
 //!
-//! In production the names come from configuration and a request cannot choose the issuer: only when
-//! `follow_host` is set (`start-dev`, or `hostname.strict` off) is `Host` believed. `X-Forwarded-*` and `Forwarded` count when the
-//! peer is a trusted proxy, and of a list only the entry that the nearest proxy wrote: the ones before it
-//! may be the caller's own invention. A `Host` that is not a plain host and port is refused.
+//! In production the URLs come from configuration, so a request cannot choose the issuer. `Host` is trusted only if
+//! `follow_host` is set (`start-dev`, or `hostname.strict` off). `X-Forwarded-*` and `Forwarded` count only if the peer
+//! is a trusted proxy, and only the entry that the nearest proxy wrote, because the caller can forge earlier ones. A
+//! `Host` that is not a plain host and port is rejected.
 
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
@@ -14,32 +14,31 @@ use url::Url;
 use crate::extract::{Names, RequestOrigin};
 use crate::time;
 
-/// Settings of names and proxies, one for the whole server.
+/// The server-wide hostname and proxy settings.
 #[derive(Clone, Debug, Default)]
 pub struct Hostname {
-    /// The base URL that people and the issuer use, such as `https://id.example.com`.
+    /// The base URL for browsers and the issuer, such as `https://id.example.com`.
     pub frontend: Option<Url>,
-    /// A host name that holds whatever the request says; scheme and port are the request's. It counts where names
-    /// follow the request.
+    /// A fixed host name, combined with the request's scheme and port. It applies where URLs follow the request.
     pub host: Option<String>,
     /// The base URL of the admin console, where it differs.
     pub admin: Option<Url>,
-    /// Whether the names follow the request's `Host` when `frontend` is absent.
+    /// Whether URLs follow the request's `Host` if `frontend` is absent.
     pub follow_host: bool,
-    /// Whether endpoints that servers call are named by the request's `Host` in discovery.
+    /// Whether back-channel URLs in discovery follow the request's `Host`.
     pub backchannel_dynamic: bool,
-    /// Which headers a trusted proxy speaks.
+    /// The headers that trusted proxies send.
     pub proxy_headers: ProxyHeaders,
-    /// Addresses of trusted proxies. Empty: nobody is trusted.
+    /// The IP addresses of trusted proxies. If it is empty, none is trusted.
     pub trusted: Vec<IpRange>,
-    /// The path below which everything is served: empty, or `/auth` without a slash at its end.
+    /// The path prefix of all routes: empty, or like `/auth` without a trailing slash.
     pub relative_path: String,
 }
 
-/// The headers by which a proxy tells what it was asked.
+/// The headers in which a proxy reports the original request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ProxyHeaders {
-    /// None: what the connection says is what holds.
+    /// No headers are read; only the connection counts.
     #[default]
     Off,
     /// `X-Forwarded-For`, `-Proto`, `-Host`, `-Port`, `-Prefix`, `-Ssl`.
@@ -48,24 +47,24 @@ pub enum ProxyHeaders {
     Forwarded,
 }
 
-/// A range of addresses, such as `10.0.0.0/8`; an address alone is a range of one.
+/// A range of IP addresses, such as `10.0.0.0/8`, or a single address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IpRange {
     network: u128,
     prefix: u32,
 }
 
-/// Why a request has no usable origin.
+/// A failure to resolve a request's origin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OriginError {
-    /// There is no `Host`, or it is not a host and a port.
+    /// `Host` is missing or is not a host and port.
     BadHost,
-    /// No name is configured and the request may not choose one.
+    /// No hostname is configured and the request may not choose one.
     NoName,
 }
 
 impl Hostname {
-    /// Settles who asked and by which name. `tls` says whether the connection itself is encrypted.
+    /// Resolves the client IP address and base URLs. `tls` is whether the connection itself is encrypted.
     ///
     /// # Errors
     /// [`OriginError`] when the request's host is needed and unusable.
@@ -179,7 +178,7 @@ fn forwarded(headers: &HeaderMap, peer: IpAddr, trusted: impl Fn(IpAddr) -> bool
     }
 }
 
-/// The first address, read from our end, that is no trusted proxy. What cannot be read ends the walk.
+/// Returns the first IP address from the right that is not a trusted proxy. An unparsable entry ends the search.
 fn client<'a>(
     chain: impl DoubleEndedIterator<Item = &'a str>,
     peer: IpAddr,
@@ -203,7 +202,7 @@ fn address(text: &str) -> Option<IpAddr> {
     })
 }
 
-/// The entries of a list header over all its lines, at most 32 from our end.
+/// Returns the last 32 entries of a list header, across all its lines.
 fn list(headers: &HeaderMap, name: &str) -> Vec<String> {
     let lines = headers.get_all(name).iter().filter_map(|line| line.to_str().ok());
     let all: Vec<&str> = lines.flat_map(|line| line.split(',')).map(str::trim).collect();
@@ -225,7 +224,7 @@ fn scheme(text: &str) -> Option<&'static str> {
     }
 }
 
-/// The host that was asked for: the authority of HTTP/2, else `Host`. Two `Host` lines count as none.
+/// Returns the requested host: the HTTP/2 authority, or else `Host`. A repeated `Host` counts as missing.
 fn host_of(uri: &Uri, headers: &HeaderMap) -> Option<String> {
     if let Some(authority) = uri.authority() {
         return Some(authority.as_str().to_ascii_lowercase());
@@ -235,7 +234,7 @@ fn host_of(uri: &Uri, headers: &HeaderMap) -> Option<String> {
     lines.next().is_none().then(|| first.to_ascii_lowercase())
 }
 
-/// Whether a text is a host with or without a port and nothing else: it will stand in URLs.
+/// Whether a string is only a host with an optional port, and thus safe to use in URLs.
 pub fn is_host(text: &str) -> bool {
     if text.len() > 260 {
         return false;
@@ -275,17 +274,17 @@ fn without_default_port<'a>(host: &'a str, scheme: &str) -> &'a str {
     host.strip_suffix(default).filter(|name| !name.is_empty() && !name.ends_with(':')).unwrap_or(host)
 }
 
-/// A configured base with the path below which we serve; a path in the URL itself replaces it.
+/// Appends the server's path prefix to a configured base URL, unless the URL has its own path.
 fn based(url: &Url, path: &str) -> String {
     let text = url.as_str().trim_end_matches('/');
     if url.path() == "/" { [text, path].concat() } else { text.to_owned() }
 }
 
 impl IpRange {
-    /// Every address there is.
+    /// The range of all IP addresses.
     pub const EVERYBODY: Self = Self { network: 0, prefix: 0 };
 
-    /// Whether an address lies in the range; IPv4 written as IPv6 counts as IPv4.
+    /// Whether the range contains an IP address. IPv4-mapped IPv6 addresses count as IPv4.
     pub fn contains(&self, ip: IpAddr) -> bool {
         let shift = 128 - self.prefix;
         let cut = |bits: u128| bits.checked_shr(shift).unwrap_or(0);

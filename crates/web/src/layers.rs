@@ -1,9 +1,8 @@
-//! What happens around every handler.
+//! The middleware around every handler.
 //!
-//! From the outside in: an id that every log line of the request carries, the realm's security headers on
-//! whatever comes back (a 503 also says when to come again), the check of the path, whether this node may speak
-//! at all, the settling of names, and a net under panics. The order matters: refusals and failures get the
-//! headers too, and a handler never sees an unchecked path.
+//! From the outside in, it assigns a request id for the log, adds the realm's security headers to every response (and
+//! `Retry-After` to a 503), checks the path, checks for leader contact, resolves the origin and catches panics. The
+//! order matters: error responses get the headers too, and a handler never sees an unchecked path.
 //!
 //! The request id, the request's span and the catching of panics are layers of `tower-http`.
 
@@ -38,42 +37,43 @@ use crate::hostname::Hostname;
 use crate::request_id::{self, MakeRandomId};
 use crate::{RequestId, RequestOrigin, failure, guard};
 
-/// Where the layers find a realm's security headers, and learn whether what this node knows is current.
+/// Supplies the middleware with realms, for their security headers, and with the node's leader contact.
 pub trait RealmSource: Clone + Send + Sync + 'static {
-    /// The realm of that name; nothing when there is none or it cannot be read now.
+    /// Returns the realm with this name; `None` if it does not exist or cannot be loaded now.
     fn realm(&self, name: &str) -> impl Future<Output = Option<Arc<Realm>>> + Send;
 
-    /// Whether this node has its cluster's word. Without it a session that it believes in may have been ended,
-    /// a client disabled, a key replaced: it serves public documents and nothing else.
+    /// Whether this node has recent leader contact. Without it, sessions, clients and keys may be stale, so it serves
+    /// only public documents.
     fn is_informed(&self) -> bool;
 
-    /// The same, once this node has applied what it has word of: a moment at most while the word is fresh.
+    /// Returns the same once this node has applied the known commits, which takes only a moment while contact is
+    /// recent.
     fn informed(&self) -> impl Future<Output = bool> + Send;
 }
 
-/// Put into a request's extensions by a listener that speaks TLS.
+/// A request extension that marks a TLS connection.
 #[derive(Clone, Copy, Debug)]
 pub struct Encrypted;
 
 struct Kit<R> {
     hostname: Arc<Hostname>,
-    /// The path before everything that is served.
+    /// The server's path prefix.
     root: Arc<str>,
     realms: R,
     headers: Headers,
 }
 
-/// Security headers of realms, read once. They hang on the very realm that they were read from, so a change to it,
-/// which makes a new one, can never meet old headers.
+/// Caches each realm's parsed security headers. An entry is tied to the exact realm object, so a changed realm never
+/// gets stale headers.
 struct Headers {
     of_realms: Cache<String, (Weak<Realm>, Arc<BrowserHeaders>)>,
     default: Arc<BrowserHeaders>,
 }
 
-/// How long reading a realm takes at most that is in memory.
+/// The maximum time to load a realm that is cached.
 const IN_MEMORY: Duration = Duration::from_millis(50);
 
-/// Realms whose headers are kept.
+/// The maximum number of realms whose headers are cached.
 const MAX_REALMS: usize = 1_000;
 
 impl Headers {
@@ -121,7 +121,7 @@ pub fn layers<R: RealmSource>(router: Router, hostname: Arc<Hostname>, realms: R
 fn request_span(request: &Request) -> Span {
     let id = RequestId::of(request.extensions());
     Span::current().record("keyraft.request_id", tracing::field::display(id));
-    // Of the highest level, or a log of warnings alone would lose the ids that people are shown.
+    // The highest level, so that a log of only warnings still has the ids that users are shown.
     tracing::error_span!("request", %id)
 }
 
@@ -136,8 +136,8 @@ fn mark_panic(_: Box<dyn Any + Send>) -> Response {
     response
 }
 
-/// The layers around one route. A service of its own and no function for `from_fn`, which clones and boxes what lies
-/// below it several times for every request.
+/// The middleware of one route. It is a service because `from_fn` clones and boxes the inner service several times per
+/// request.
 #[derive(Clone)]
 struct Around<R, S> {
     kit: Arc<Kit<R>>,
@@ -176,7 +176,8 @@ where
     R: RealmSource,
     S: Service<Request, Response: IntoResponse, Error = Infallible, Future: Send> + Clone + Send + 'static,
 {
-    /// Serves what may be served, or says why not; `is_known`: what this node knows is current, or nobody minds.
+    /// Serves or rejects a request. `is_known` means that this node's state is current, or that the request does not
+    /// need it.
     fn serve(
         &mut self,
         request: Request,
@@ -212,7 +213,7 @@ where
 }
 
 impl<R: RealmSource> Kit<R> {
-    /// The request as handlers see it, or why they do not.
+    /// Checks the request and adds the extensions that handlers need.
     fn admit(&self, mut request: Request, id: RequestId, is_known: bool) -> Result<Request, Box<Response>> {
         if let Some(refusal) = guard::refuse(request.uri()) {
             return Err(Box::new(refusal));
@@ -230,7 +231,7 @@ impl<R: RealmSource> Kit<R> {
         Ok(request)
     }
 
-    /// Puts the headers of the realm on an answer.
+    /// Adds the realm's security headers to a response.
     async fn put_headers(&self, realm: Option<String>, asked: BodyKind, response: &mut Response) {
         let found = async {
             match realm {
@@ -238,7 +239,7 @@ impl<R: RealmSource> Kit<R> {
                 None => None,
             }
         };
-        // What cannot be read now has been waited for already: here only what is in memory counts.
+        // The handler has already waited for the unavailable store, so only a cached realm is used.
         let is_away = response.status() == StatusCode::SERVICE_UNAVAILABLE;
         let found = if is_away { timeout(IN_MEMORY, found).await.unwrap_or_default() } else { found.await };
         let headers =
@@ -251,14 +252,15 @@ impl<R: RealmSource> Kit<R> {
     }
 }
 
-/// Says on an answer of 500 under which id the log has the reason: its body is Keycloak's and has no place for it.
+/// Adds the request id to a 500 as a header, because Keycloak's body has no field for it.
 fn name(id: RequestId, response: &mut Response) {
     if let Ok(id) = HeaderValue::from_str(&id.to_string()) {
         response.headers_mut().insert(request_id::HEADER, id);
     }
 }
 
-/// What the page or text for a failure depends on, kept of a request that a handler takes away: most have none of it.
+/// Copies the headers that a failure response depends on, before the handler consumes the request. Most requests have
+/// none.
 fn wishes(headers: &HeaderMap) -> HeaderMap {
     let mut kept = HeaderMap::new();
     for name in [header::ACCEPT, header::ACCEPT_LANGUAGE, header::COOKIE] {
@@ -269,7 +271,7 @@ fn wishes(headers: &HeaderMap) -> HeaderMap {
     kept
 }
 
-/// What says nothing about anybody: discovery, public keys, static files.
+/// Whether a path is a public document: discovery, public keys or a static file.
 fn is_public(path: &str, root: &str) -> bool {
     let path = path.strip_prefix(root.trim_end_matches('/')).unwrap_or(path);
     let parts: Vec<_> = path.split('/').skip(1).collect();

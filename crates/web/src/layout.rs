@@ -1,4 +1,4 @@
-//! The frame around every page, and the markup that is known to be safe.
+//! The layout of every page, and a type for safe markup.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -29,7 +29,7 @@ impl Html {
         Self(out)
     }
 
-    /// A picture that the server drew (SVG); whatever text it holds was escaped by who drew it.
+    /// Wraps an SVG that the server generated. The caller must have escaped any text in it.
     pub fn picture(svg: String) -> Self {
         Self::trusted(svg)
     }
@@ -53,56 +53,56 @@ impl fmt::Display for Html {
 
 impl HtmlSafe for Html {}
 
-/// How a notice sounds.
+/// The severity of a notice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
-    /// Something was done.
+    /// A success.
     Done,
-    /// The person should know before going on.
+    /// A warning to read before continuing.
     Warning,
-    /// Something went wrong: the notice takes the focus and the page's title says so.
+    /// An error. The notice takes the focus, and the page's title mentions it.
     Error,
 }
 
-/// What a page says before anything else.
+/// The message at the top of a page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Notice<'a> {
-    /// How it sounds.
+    /// The severity.
     pub tone: Tone,
-    /// What is so. Keycloak's sentence where one is known: scripts and test suites look for it.
+    /// The text. It is Keycloak's where one exists, because scripts and test suites look for it.
     pub text: Cow<'a, str>,
-    /// What to do about it.
+    /// Advice on what to do.
     pub help: Option<Html>,
     /// The element's id, where Keycloak's pages have one that scripts look for.
     pub id: Option<&'a str>,
 }
 
 impl<'a> Notice<'a> {
-    /// A notice without advice.
+    /// Creates a notice without advice.
     pub fn new(tone: Tone, text: impl Into<Cow<'a, str>>) -> Self {
         Self { tone, text: text.into(), help: None, id: None }
     }
 
-    /// The same notice with advice.
+    /// Adds advice.
     #[must_use]
     pub fn help(mut self, help: Html) -> Self {
         self.help = Some(help);
         self
     }
 
-    /// The same notice with an id for scripts.
+    /// Adds an element id for scripts.
     #[must_use]
     pub fn id(mut self, id: &'a str) -> Self {
         self.id = Some(id);
         self
     }
 
-    /// Whether it says that something went wrong.
+    /// Whether it is an error.
     pub fn is_error(&self) -> bool {
         self.tone == Tone::Error
     }
 
-    /// Its class beside `notice`.
+    /// Returns its CSS class in addition to `notice`.
     pub fn class(&self) -> &'static str {
         match self.tone {
             Tone::Done => "",
@@ -111,7 +111,7 @@ impl<'a> Notice<'a> {
         }
     }
 
-    /// Its role: an error is read out at once, the rest when there is time.
+    /// Returns its ARIA role: screen readers announce an error immediately, and other notices when idle.
     pub fn role(&self) -> &'static str {
         if self.is_error() { "alert" } else { "status" }
     }
@@ -120,9 +120,9 @@ impl<'a> Notice<'a> {
 /// A link with its text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Link<'a> {
-    /// What it says.
+    /// The link text.
     pub text: &'a str,
-    /// Where it leads.
+    /// The link target.
     pub href: &'a str,
 }
 
@@ -131,34 +131,34 @@ pub struct Link<'a> {
 pub struct Language {
     /// The language's tag.
     pub tag: String,
-    /// Where the page in that language is.
+    /// The URL of the page in that language.
     pub href: String,
     /// Whether this is the language of the page.
     pub current: bool,
 }
 
 impl Language {
-    /// What the language calls itself.
+    /// Returns the language's name in that language.
     pub fn name(&self) -> &str {
         autonym(&self.tag)
     }
 
-    /// Its direction, where that is not the page's.
+    /// Returns its writing direction, if it differs from the page's.
     pub fn dir(&self, page: &Messages) -> Option<&'static str> {
         Some(direction(&self.tag)).filter(|dir| *dir != page.dir())
     }
 }
 
-/// What stands around every page of one answer.
+/// The layout around a page.
 #[derive(Clone, Debug)]
 pub struct Frame<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What people call the realm.
+    /// The realm's display name.
     pub realm: &'a str,
-    /// The application that the person is on the way to: its name as people know it.
+    /// The display name of the client that the user is signing in to.
     pub client: Option<&'a str>,
-    /// The path before `/resources`: usually empty ([`crate::extract::Names::root`]).
+    /// The path before `/resources`: usually empty ([`crate::extract::OriginInfo::root`]).
     pub root: &'a str,
     /// Links to the other languages; empty when there is no choice.
     pub languages: Vec<Language>,
@@ -170,14 +170,14 @@ impl<'a> Frame<'a> {
         Self { t, realm, client: None, root, languages: Vec::new() }
     }
 
-    /// Adds the application that the person is on the way to.
+    /// Sets the client that the user is signing in to.
     #[must_use]
     pub fn to(mut self, client: Option<&'a str>) -> Self {
         self.client = client.filter(|name| !name.trim().is_empty());
         self
     }
 
-    /// Adds links to `here` in each of these languages; `here` is an address with or without a query.
+    /// Adds links to `here` in each of these languages; `here` is a URL with or without a query.
     #[must_use]
     pub fn in_languages(mut self, tags: &[&str], here: &str) -> Self {
         if tags.len() < 2 {
@@ -193,32 +193,32 @@ impl<'a> Frame<'a> {
         self
     }
 
-    /// Where the person is going: the application, else the realm.
+    /// Returns the name of the client, or else of the realm.
     pub fn goal(&self) -> &str {
         self.client.unwrap_or(self.realm)
     }
 
-    /// The address of the sign-in pages' styles.
+    /// Returns the URL of the login pages' styles.
     pub fn sign_in_style(&self) -> String {
         self.asset(Asset::SignInStyle)
     }
 
-    /// The address of the account pages' and the console's styles.
+    /// Returns the URL of the account pages' and the console's styles.
     pub fn console_style(&self) -> String {
         self.asset(Asset::ConsoleStyle)
     }
 
-    /// The address of the script that helps while typing.
+    /// Returns the URL of the login form's script.
     pub fn sign_in_script(&self) -> String {
         self.asset(Asset::SignInScript)
     }
 
-    /// The address of the script that sends the page's form.
+    /// Returns the URL of the script that submits the page's form.
     pub fn submit_script(&self) -> String {
         self.asset(Asset::SubmitScript)
     }
 
-    /// The address of the script that waits for the applications to sign out.
+    /// Returns the URL of the script that waits for front-channel logouts.
     pub fn sign_out_script(&self) -> String {
         self.asset(Asset::SignOutScript)
     }
@@ -228,7 +228,7 @@ impl<'a> Frame<'a> {
         self.asset(Asset::RecaptchaScript)
     }
 
-    /// The address of the tab's icon.
+    /// Returns the URL of the favicon.
     pub fn mark(&self) -> String {
         self.asset(Asset::Mark)
     }

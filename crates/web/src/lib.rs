@@ -1,9 +1,9 @@
-//! The kit for endpoints and pages: extractors, cookies, headers, layout, messages, assets.
+//! Shared code for endpoints and pages: extractors, cookies, headers, layout, messages and assets.
 //!
-//! A request passes [`layers()`] from the outside in: it gets an id, its answer gets the realm's security
-//! headers, its path is checked, its origin (who asked, by which name) is settled once, and a panic
-//! below becomes a 500 with that id. Handlers then read [`extract`]ed values and answer with a [`Page`] or JSON.
-//! This room refuses to know realms' rows, sessions or protocols: what it needs of them it is handed.
+//! [`layers()`] assigns each request an id, adds the realm's security headers, checks the path, resolves the client IP
+//! address and base URLs, and turns a panic into a 500 with that id. Handlers then read [`extract`]ed values and
+//! respond with a [`Page`] or JSON. This crate does not access the database, sessions or protocols; callers pass in
+//! what it needs.
 
 pub mod accept;
 pub mod assets;

@@ -1,7 +1,7 @@
-//! What a mail to a person says: our words, in his language, as text and as HTML.
+//! Renders emails in the recipient's language, as text and as HTML.
 //!
-//! A letter has one link at the most, says how long it works and what to do if one did not ask for it. It loads
-//! nothing from anywhere. Sending it is somebody else's.
+//! An email has at most one link, states its lifespan and says what to do if it was not requested. It loads no external
+//! resources. Sending is done elsewhere.
 
 use askama::Template;
 use keyraft_model::DurationMs;
@@ -9,23 +9,23 @@ use keyraft_model::DurationMs;
 use crate::layout::Link;
 use crate::messages::Messages;
 
-/// A letter's subject and its two bodies, which say the same.
+/// An email's subject and its two equivalent bodies.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Letter {
-    /// What it is about.
+    /// The subject.
     pub subject: String,
-    /// The body without markup.
+    /// The plain text body.
     pub text: String,
-    /// The body as HTML.
+    /// The HTML body.
     pub html: String,
 }
 
-/// A link that is mailed.
+/// The action link of an email.
 #[derive(Clone, Copy, Debug)]
 pub struct MailedLink<'a> {
-    /// Where it leads.
+    /// The URL.
     pub href: &'a str,
-    /// How long it works.
+    /// The lifespan.
     pub lifespan: DurationMs,
 }
 
@@ -51,7 +51,7 @@ struct TextBody<'a> {
     ignore: &'a str,
 }
 
-/// The keys of one kind of letter.
+/// The message keys of one kind of email.
 struct Words {
     subject: &'static str,
     lead: &'static str,
@@ -60,7 +60,7 @@ struct Words {
 }
 
 impl Letter {
-    /// For who forgot his password at `realm`.
+    /// Renders the password reset email for `realm`.
     pub fn reset_password(t: &Messages, realm: &str, link: MailedLink<'_>) -> Self {
         let words = Words {
             subject: "passwordResetSubject",
@@ -71,7 +71,7 @@ impl Letter {
         Self::write(t, &words, realm, &[], Some(link))
     }
 
-    /// For who has to confirm his address at `realm`.
+    /// Renders the email verification email for `realm`.
     pub fn verify_email(t: &Messages, realm: &str, link: MailedLink<'_>) -> Self {
         let words = Words {
             subject: "emailVerificationSubject",
@@ -82,7 +82,7 @@ impl Letter {
         Self::write(t, &words, realm, &[], Some(link))
     }
 
-    /// For whom an administrator of `realm` asks to do something, by the names of required actions.
+    /// Renders an administrator's request to perform the named required actions in `realm`.
     pub fn execute_actions(t: &Messages, realm: &str, actions: &[String], link: MailedLink<'_>) -> Self {
         let words = Words {
             subject: "executeActionsSubject",
@@ -94,7 +94,7 @@ impl Letter {
         Self::write(t, &words, realm, &actions, Some(link))
     }
 
-    /// For whom an administrator asks to become a member of `organization`.
+    /// Renders an invitation to `organization`.
     pub fn invitation(t: &Messages, organization: &str, link: MailedLink<'_>) -> Self {
         let words = Words {
             subject: "orgInviteSubject",
@@ -105,13 +105,13 @@ impl Letter {
         Self::write(t, &words, organization, &[], Some(link))
     }
 
-    /// For the administrator who tries the settings out.
+    /// Renders the test email for the SMTP settings.
     pub fn test(t: &Messages) -> Self {
         let words = Words { subject: "emailTestSubject", lead: "emailTestBody", link: "", ignore: "" };
         Self::write(t, &words, "", &[], None)
     }
 
-    /// `of`: who writes, the realm or one of its organizations.
+    /// Renders an email. `sender` is the name of the realm or organization.
     fn write(
         t: &Messages,
         words: &Words,
@@ -127,18 +127,18 @@ impl Letter {
         let (lead, ignore, expires) = (&*lead, &*ignore, expires.as_str());
         let html = HtmlBody { t, subject: &subject, lead, actions, link, expires, ignore }.render();
         let body = TextBody { lead, actions, link, expires, ignore }.render();
-        // Writing into a string cannot fail; were it to, an empty letter is refused by nobody and harms nobody.
+        // Writing to a string cannot fail, and an empty body would be harmless.
         Self { text: body.unwrap_or_default(), html: html.unwrap_or_default(), subject }
     }
 }
 
-/// What people call a required action: the realm's own words, ours, else its alias.
+/// Returns the display name of a required action: the realm's text, or else ours, or else its alias.
 pub fn action_name(t: &Messages, alias: &str) -> String {
     let key = format!("requiredAction.{alias}");
     if t.has(&key) { t.get(&key).into_owned() } else { alias.to_owned() }
 }
 
-/// A time in the largest unit that says it in whole numbers.
+/// Formats a duration in the largest unit that gives a whole number.
 pub fn span(t: &Messages, span: DurationMs) -> String {
     let secs = span.secs().max(0);
     let (key, count) = match secs {

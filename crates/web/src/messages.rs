@@ -1,9 +1,8 @@
-//! What our pages say, in every language we have.
+//! The localized messages of our pages.
 //!
-//! Bundles are Keycloak's kind (`key=text` with `{0}` and choice forms) and use its keys where we say the
-//! same thing, so that a realm's own texts (`localizationTexts`) change our pages as they changed Keycloak's.
-//! A key that a language lacks is answered in English; one that nobody has is shown as it is. Texts are
-//! text: whatever they or their arguments hold is escaped on its way into a page.
+//! Bundles have Keycloak's format (`key=text` with `{0}` and choice forms) and use its keys for the same messages, so a
+//! realm's `localizationTexts` apply to our pages as they did to Keycloak's. A key that a language lacks falls back to
+//! English, and an unknown key is shown as is. Messages and their arguments are always escaped in pages.
 
 mod bundle;
 mod format;
@@ -17,7 +16,7 @@ use crate::layout::Html;
 
 pub use bundle::{Bundle, LOCALES};
 
-/// The texts of one request: a language, and the realm's changes to it.
+/// The messages of one request: a language, and the realm's overrides for it.
 #[derive(Clone, Debug)]
 pub struct Messages {
     tag: String,
@@ -25,12 +24,12 @@ pub struct Messages {
     own: Option<Attributes>,
 }
 
-/// What a realm says about languages.
+/// A realm's language settings.
 #[derive(Clone, Debug, Default)]
 pub struct RealmLocales<'a> {
-    /// The languages that people may choose between; empty when there is no choice.
+    /// The languages that users may choose from; empty if there is no choice.
     pub supported: Vec<&'a str>,
-    /// The language when no wish can be met.
+    /// The language to use if no preference matches.
     pub default: &'a str,
 }
 
@@ -51,7 +50,7 @@ impl<'a> RealmLocales<'a> {
         wishes.wishes().find_map(|wish| self.meet(wish)).unwrap_or(self.default)
     }
 
-    /// The supported language that meets a wish: itself, the one it is a variety of, or a variety of it.
+    /// Returns the supported language that matches a tag: the tag itself, its base language, or a variant of it.
     fn meet(&self, wish: &str) -> Option<&'a str> {
         let same =
             |tag: &str, wish: &str| tag.replace('_', "-").eq_ignore_ascii_case(&wish.replace('_', "-"));
@@ -63,25 +62,26 @@ impl<'a> RealmLocales<'a> {
 }
 
 impl Messages {
-    /// The texts for a person who came to a realm with these wishes.
+    /// Returns the messages for a realm and the user's language preferences.
     pub fn for_locale(realm: &Realm, wishes: &Locales) -> Self {
         let tag = RealmLocales::of(realm).choose(wishes);
         let own = realm.localization_texts(tag);
         Self { tag: tag.to_owned(), bundle: Bundle::of(tag), own: own.filter(|texts| !texts.is_empty()) }
     }
 
-    /// The texts of a page that belongs to no realm: in the browser's language if we have it, else English.
+    /// Returns the messages for a page outside any realm: in the browser's language if it is available, or else in
+    /// English.
     pub fn without_realm(wishes: &Locales) -> Self {
         let settings = RealmLocales { supported: LOCALES.to_vec(), default: "en" };
         Self::of_tag(settings.choose(wishes))
     }
 
-    /// The texts of one language; English when we do not have it.
+    /// Returns the messages of one language, or English if it is not available.
     pub fn of_tag(tag: &str) -> Self {
         Self { tag: tag.to_owned(), bundle: Bundle::of(tag), own: None }
     }
 
-    /// English with every letter accented and 30 % longer: text that does not change is hard-coded.
+    /// Returns a pseudo-locale: English, accented and 30 % longer. Text that does not change is hard-coded.
     pub fn pseudo() -> Self {
         Self::of_tag("en-XA")
     }
@@ -101,7 +101,7 @@ impl Messages {
         self.with(key, &[])
     }
 
-    /// The text of a key, with arguments in the places of `{0}`, `{1}`, ….
+    /// Returns the text of a key, with arguments substituted for `{0}`, `{1}`, ….
     pub fn with<'a>(&'a self, key: &'a str, arguments: &[&str]) -> Cow<'a, str> {
         match self.find(key) {
             Some(text) if format::is_literal(text) => Cow::Borrowed(text),
@@ -110,8 +110,8 @@ impl Messages {
         }
     }
 
-    /// The same as markup: the text is escaped, and a name in it that may run in another direction than the
-    /// sentence stands in `<bdi>`, so that it cannot reorder the words around it.
+    /// Like [`Self::with`], as escaped markup. An argument whose direction may differ is wrapped in `<bdi>`, so that it
+    /// cannot reorder the surrounding words.
     pub fn html(&self, key: &str, arguments: &[&str]) -> Html {
         let escape = |text: &str| Html::escaped(text).into_string();
         let name = |text: &str| {
@@ -124,7 +124,7 @@ impl Messages {
         }
     }
 
-    /// The text of a key as markup, with a link in the place of `{0}`. `link` is the key of the link's text.
+    /// Returns the text of a key as markup, with a link substituted for `{0}`. `link` is the key of the link's text.
     pub fn with_link(&self, key: &str, link: &str, href: &str) -> Html {
         let link = format!("<a href=\"{}\">{}</a>", Html::escaped(href), self.html(link, &[]));
         let escape = |text: &str| Html::escaped(text).into_string();
@@ -136,7 +136,7 @@ impl Messages {
         }
     }
 
-    /// A text that an administrator wrote: `${key}` stands for the text of that key, anything else for itself.
+    /// Resolves a text that an administrator wrote: `${key}` becomes that key's text, and anything else is unchanged.
     pub fn resolve<'a>(&'a self, text: &'a str) -> Cow<'a, str> {
         match text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')) {
             Some(key) => self.get(key),
@@ -144,7 +144,7 @@ impl Messages {
         }
     }
 
-    /// Whether anybody has a text for the key.
+    /// Whether the key has a text.
     pub fn has(&self, key: &str) -> bool {
         self.find(key).is_some()
     }
@@ -167,7 +167,7 @@ pub fn direction(tag: &str) -> &'static str {
     if rtl { "rtl" } else { "ltr" }
 }
 
-/// What a language calls itself, for language links; the tag when we do not know.
+/// Returns a language's name in that language, for language links, or the tag if it is unknown.
 pub fn autonym(tag: &str) -> &str {
     match tag {
         "ar" => "العربية",

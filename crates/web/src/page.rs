@@ -1,4 +1,4 @@
-//! A page as an answer.
+//! Turns a rendered page into an HTTP response.
 
 use askama::Template;
 use axum::response::{IntoResponse, Response};
@@ -7,9 +7,9 @@ use http::{HeaderValue, StatusCode, header};
 use crate::headers::ContentPolicy;
 use crate::messages::Messages;
 
-/// A rendered page with its status and what its content policy must allow.
+/// A rendered page with its status and Content Security Policy.
 ///
-/// It is never stored: a page holds a form that is good for one person and a short time.
+/// It is never cached, because its form is valid for one user and a short time.
 #[derive(Clone, Debug)]
 pub struct Page {
     status: StatusCode,
@@ -21,33 +21,33 @@ pub struct Page {
 impl Page {
     /// Renders a page, status 200.
     pub fn new(template: &impl Template, t: &Messages) -> Self {
-        let html = template.render().inspect_err(|error| tracing::error!(%error, "a page was not rendered"));
-        // As Keycloak writes it: who signs in by a script of his own takes addresses out of the text.
+        let html = template.render().inspect_err(|error| tracing::error!(%error, "failed to render a page"));
+        // Escapes `&` as Keycloak does, because login scripts extract URLs from the markup.
         let html = html.map(|html| html.replace("&#38;", "&amp;")).ok();
         Self { status: StatusCode::OK, html, language: t.lang().to_owned(), policy: ContentPolicy::Page }
     }
 
-    /// The same page with another status.
+    /// Sets the status.
     #[must_use]
     pub fn status(mut self, status: StatusCode) -> Self {
         self.status = status;
         self
     }
 
-    /// The same page with another content policy.
+    /// Sets the Content Security Policy.
     #[must_use]
     pub fn policy(mut self, policy: ContentPolicy) -> Self {
         self.policy = policy;
         self
     }
 
-    /// The markup, for tests of weight and words.
+    /// Returns the markup, for tests of size and content.
     pub fn html(&self) -> &str {
         self.html.as_deref().unwrap_or_default()
     }
 }
 
-/// What Keycloak sends with pages and redirects of a login.
+/// Keycloak's `Cache-Control` for the pages and redirects of a login.
 pub const NO_STORE: HeaderValue = HeaderValue::from_static("no-store, must-revalidate, max-age=0");
 
 impl IntoResponse for Page {
@@ -67,10 +67,10 @@ impl IntoResponse for Page {
     }
 }
 
-/// A redirect of a login, never stored. `status` is 302 or 303; a location that is no header text is a 500.
+/// Creates an uncached redirect. `status` is 302 or 303; a location that is not a valid header value gives a 500.
 pub fn redirect(status: StatusCode, location: &str) -> Response {
     let Ok(location) = HeaderValue::try_from(location) else {
-        tracing::error!("a redirect's location is no header text");
+        tracing::error!("redirect location is not a valid header value");
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     (status, [(header::LOCATION, location), (header::CACHE_CONTROL, NO_STORE)]).into_response()

@@ -1,4 +1,4 @@
-//! The pages that every room shares: an error, a piece of information.
+//! The pages that all crates share: error, information and form post.
 
 use std::borrow::Cow;
 
@@ -12,33 +12,33 @@ use crate::messages::Messages;
 use crate::page::Page;
 use crate::{RequestId, accept, time};
 
-/// Something went wrong and this login or call cannot go on.
+/// The page for a login or request that cannot continue.
 ///
-/// `sentence` is Keycloak's where one is known, because clients and test suites look for it; `advice` says
-/// what to do. The id is also in the log.
+/// `sentence` is Keycloak's message where one exists, because clients and test suites look for it; `advice` says what
+/// to do. The id is also in the log.
 #[derive(Debug, Template)]
 #[template(path = "shared/error.html")]
 pub struct ErrorPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// What happened, as one sentence.
+    /// The error message.
     pub sentence: &'a str,
-    /// What to do about it.
+    /// Advice on what to do.
     pub advice: Option<&'a str>,
     /// The request's id, in the log too.
     pub id: RequestId,
-    /// When it happened.
+    /// The time of the error.
     pub at: UnixMs,
-    /// The application's own address.
+    /// The client's home URL.
     pub back: Option<&'a str>,
-    /// Where the same client's request starts again.
+    /// The URL that restarts the client's request.
     pub restart: Option<&'a str>,
 }
 
 impl ErrorPage<'_> {
-    /// The error as a person's endpoint answers it: a page, or JSON where that is wanted most.
+    /// Responds with the page, or with JSON if the caller prefers it.
     pub fn respond(&self, asked: &HeaderMap, status: StatusCode) -> Response {
         if accept::prefers_json(asked) {
             return json(status, &serde_json::json!({ "error": self.sentence }));
@@ -46,7 +46,7 @@ impl ErrorPage<'_> {
         Page::new(self, self.t).status(status).into_response()
     }
 
-    /// What the tab says after "Error:".
+    /// Returns the page title after "Error:".
     fn title(&self) -> String {
         match self.frame.client {
             Some(client) => self.t.with("errorHeadingTo", &[client]).into_owned(),
@@ -81,19 +81,19 @@ impl ErrorPage<'_> {
     }
 }
 
-/// Tells the log, once, that somebody was refused with a page.
+/// Logs that a request was rejected with an error page.
 ///
-/// The line carries the request's id, which the page shows. `why` is the message key of its sentence, `about` what stands in that. Failures of ours are logged where
-/// their reason is known.
+/// The line has the request id that the page shows. `why` is the message key and `about` its argument. Internal errors
+/// are logged where their cause is known.
 pub fn log_refusal(status: StatusCode, why: &str, about: &str) {
     if status.is_client_error() {
-        tracing::warn!(status = status.as_u16(), why, about, "refused with a page");
+        tracing::warn!(status = status.as_u16(), why, about, "request rejected with an error page");
     }
 }
 
-/// What to do about an error, by the message key of its sentence; `None` where the sentence itself says it.
+/// Returns the advice for an error's message key; `None` if the message itself says what to do.
 ///
-/// `argument` is what stands in the sentence, such as the parameter that is wrong.
+/// `argument` is the message's argument, such as the invalid parameter.
 pub fn advice<'a>(t: &'a Messages, key: &str, argument: &str) -> Option<Cow<'a, str>> {
     let advice = match (key, argument) {
         ("invalidRedirectUriMessage", _) | ("invalidParameterMessage", "redirect_uri") => {
@@ -132,41 +132,41 @@ pub fn advice<'a>(t: &'a Messages, key: &str, argument: &str) -> Option<Cow<'a, 
     Some(t.get(advice))
 }
 
-/// Something that a person should know, with at most one way on.
+/// An information page with at most one link.
 #[derive(Debug, Template)]
 #[template(path = "shared/info.html")]
 pub struct InfoPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// The heading: what is so now.
+    /// The heading.
     pub heading: &'a str,
-    /// One more sentence.
+    /// An additional sentence.
     pub detail: Option<&'a str>,
-    /// Something to know before going on.
+    /// A message to read before continuing.
     pub notice: Option<Notice<'a>>,
-    /// The way on.
+    /// The link to continue.
     pub next: Option<Link<'a>>,
 }
 
-/// A message for an application that the browser carries there in a form (OAuth 2.0 Form Post Response Mode).
+/// A page that posts a response to a client (OAuth 2.0 Form Post Response Mode).
 ///
-/// Its script sends the form at once; without script there is a button.
+/// Its script submits the form immediately; without JavaScript there is a button.
 #[derive(Debug, Template)]
 #[template(path = "shared/form_post.html")]
 pub struct FormPostPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page; its client is named on the button.
+    /// The page layout; its client is named on the button.
     pub frame: &'a Frame<'a>,
-    /// The application's address: http, https or a scheme that its registration names, never `javascript:`.
+    /// The redirect URI: http, https or a registered custom scheme, never `javascript:`.
     pub action: &'a str,
     /// The fields in order.
     pub fields: &'a [(&'a str, &'a str)],
 }
 
-/// A JSON answer.
+/// Creates a JSON response.
 pub(crate) fn json(status: StatusCode, body: &serde_json::Value) -> Response {
     (status, [(header::CONTENT_TYPE, "application/json")], body.to_string()).into_response()
 }

@@ -1,4 +1,4 @@
-//! The name of one request: in every log line about it and on the page that tells a person it failed.
+//! The id of a request, shown in its log lines and on its error page.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use crate::failure::HERE;
 
-/// Eight characters that can be read out on the telephone: no I, L, O or U.
+/// Eight characters that are easy to read aloud: no I, L, O or U.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RequestId([u8; 8]);
 
@@ -22,17 +22,16 @@ pub(crate) const HEADER: HeaderName = HeaderName::from_static("x-request-id");
 const LETTERS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 impl RequestId {
-    /// The id of the request that this task answers: what its log lines carry, and what a page about it must show.
-    /// A new one where no request is answered.
+    /// Returns the id of the request that this task handles, for logs and pages, or a new id outside a request.
     pub fn current() -> Self {
         HERE.try_with(|here| here.id).unwrap_or_else(|_| Self::random())
     }
 
-    /// A new id of 40 bits that look random: told apart from others in a log, never used as a secret. A process
-    /// begins somewhere at random and repeats none of its ids for 10^12 requests.
+    /// Generates a random-looking 40-bit id, which is not a secret. A process starts at a random point and repeats no
+    /// id for 10^12 requests.
     pub fn random() -> Self {
         static NEXT: LazyLock<AtomicU64> = LazyLock::new(|| AtomicU64::new(Uuid::new_v4().as_u64_pair().1));
-        // An odd factor modulo 2^40 sends different numbers to different ids, neighbours far apart.
+        // Multiplying by an odd factor modulo 2^40 is a bijection that spreads consecutive numbers.
         let number = NEXT.fetch_add(1, Ordering::Relaxed).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let folded = number ^ (number & 0xff_ffff_ffff) >> 20;
         let letter = |at: usize| LETTERS[usize::from(u8::try_from(folded >> (at * 5) & 31).unwrap_or(0))];
@@ -73,7 +72,7 @@ pub(crate) fn without_callers_id(mut request: Request) -> Request {
 
 impl fmt::Display for RequestId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Every request is named once at least: in one piece.
+        // Written in one piece, because every request formats its id at least once.
         f.write_str(std::str::from_utf8(&self.text()).unwrap_or_default())
     }
 }
@@ -81,7 +80,7 @@ impl fmt::Display for RequestId {
 impl<S: Send + Sync> FromRequestParts<S> for RequestId {
     type Rejection = std::convert::Infallible;
 
-    /// The id that the layers gave the request; a new one where there are no layers.
+    /// Returns the id that the middleware assigned, or a new one without the middleware.
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Self::Rejection> {
         Ok(parts.extensions.get().copied().unwrap_or_else(Self::random))
     }

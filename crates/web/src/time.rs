@@ -1,11 +1,11 @@
-//! Writes a moment for people and for `<time datetime>`: UTC, seconds, proleptic Gregorian.
+//! Formats times for display and for `<time datetime>`: UTC, whole seconds, proleptic Gregorian.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use jiff::Timestamp;
 use keyraft_model::UnixMs;
 
-/// This node's clock, read once for each request: for what people are shown, never for what expires.
+/// Reads this node's clock, once per request. It is used for display, never for expiry.
 #[expect(clippy::disallowed_methods, reason = "the one place where the time of a request is taken")]
 pub(crate) fn now() -> UnixMs {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

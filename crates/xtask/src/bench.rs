@@ -18,7 +18,8 @@ const END: &str = "<!-- /bench -->";
 /// The option that writes the table into [`PAGE`], followed by its aliases.
 const WRITE_OPTIONS: [&str; 3] = ["--write-docs", "--write-readme", "--write-architecture"];
 
-/// The other log that several nodes are measured beside: outside the workspace, so that no build waits for it.
+/// The manifest of the log that the cluster is compared with. It is outside the workspace, so that regular builds skip
+/// it.
 const OTHER_LOG: &str = "crates/bench/peers/hiqlite/Cargo.toml";
 
 /// Builds the server and runs `crates/bench` against it with `options`.
@@ -54,7 +55,7 @@ pub(crate) fn run(options: &[String]) -> Result<()> {
     }
 }
 
-/// Runs the benchmark and, if `options` ask for it, writes its table after the marker `begin`.
+/// Runs the benchmark and, if `options` request it, writes its table after the marker `begin`.
 fn measured(bench: &mut Command, options: &[String], begin: &str) -> Result<()> {
     let table = std::env::temp_dir().join(format!("keyraft-bench-{}.md", std::process::id()));
     bench.arg("--markdown").arg(&table).args(options.iter().filter(|option| !is_write_option(option)));
@@ -71,7 +72,7 @@ fn is_write_option(option: &str) -> bool {
     WRITE_OPTIONS.contains(&option)
 }
 
-/// The other log with its version.
+/// Returns the name and version of the compared log.
 fn other_log() -> Result<String> {
     let manifest: toml::Table = std::fs::read_to_string(root().join(OTHER_LOG))?.parse()?;
     let version = &manifest["dependencies"]["hiqlite"]["version"];

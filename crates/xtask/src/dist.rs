@@ -87,7 +87,7 @@ pub(crate) fn reject_test_switches(binary: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// The benchmark's command, without the test variable that a server would reject as an unknown setting.
+/// Returns the benchmark's command, without the test variable that a server would reject as an unknown setting.
 pub(crate) fn measuring(bench: &Path) -> Command {
     let mut bench = Command::new(bench);
     bench.env_remove("KEYRAFT_REALMS");
@@ -111,8 +111,8 @@ fn build(package: &str, folder: &str, flags: &str) -> Result<PathBuf> {
     Ok(folder.join(host).join("dist").join(package))
 }
 
-/// The variable that sets jemalloc's page size. It defaults to the build machine's, and the server then aborts on a
-/// kernel with larger pages. Those of arm64 have up to 64 KiB.
+/// Returns the variable that sets jemalloc's page size. It defaults to the build machine's, and the server then aborts
+/// on a kernel with larger pages. Those of arm64 have up to 64 KiB.
 fn page_size(host: &str) -> Option<(&'static str, &'static str)> {
     host.starts_with("aarch64-").then_some(("JEMALLOC_SYS_WITH_LG_PAGE", "16"))
 }
@@ -139,7 +139,7 @@ fn database() -> Result<Postgres> {
     Postgres::start(&needs::postgres().map_err(|why| anyhow!("three servers share a database: {why}"))?)
 }
 
-/// The compiler's own `llvm-profdata`; that of another LLVM version cannot read the counts.
+/// Returns the compiler's own `llvm-profdata`; that of another LLVM version cannot read the counts.
 fn profdata() -> Result<PathBuf> {
     let root = output(Command::new("rustc").args(["--print", "sysroot"]))?;
     let program = Path::new(root.trim()).join("lib/rustlib").join(host()?).join("bin/llvm-profdata");

@@ -1,22 +1,22 @@
-//! Which tests failed and why, so that it can be said again at the very end: of a long log the end is what is read.
+//! Collects the failed tests and their reasons, to repeat them at the end of a long log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Characters of a reason.
+/// The maximum length of a reason, in characters.
 const ENOUGH: usize = 400;
 
-/// What the output of tests tells of those that failed.
+/// The failures found in test output.
 #[derive(Debug, Default)]
 pub(crate) struct Failures {
-    /// Each with the first line of its reason, where one was heard.
+    /// The failed tests, each with the first line of its reason if one was seen.
     failed: BTreeMap<String, Option<String>>,
-    /// Said to run long, and not yet to have ended.
+    /// The tests that were reported as slow and have not finished.
     slow: BTreeSet<String>,
-    /// The test whose output is being shown.
+    /// The test whose output is being printed.
     about: Option<String>,
-    /// A reason that nobody has claimed.
+    /// A reason that has not been matched to a test yet.
     reason: Option<String>,
-    /// The next line is what was panicked with.
+    /// Whether the next line is a panic message.
     is_panic: bool,
 }
 
@@ -54,7 +54,7 @@ impl Failures {
         }
     }
 
-    /// One line for each that failed; those that run long too, if their program was ended.
+    /// Returns one line per failed test, plus the unfinished slow tests if their program was killed.
     pub(crate) fn lines(self, was_ended: bool) -> Vec<String> {
         let slow = self.slow.into_iter().filter(|_| was_ended).map(|name| format!("{name}: never ended"));
         let failed = self.failed.into_iter().map(|(name, reason)| match reason {

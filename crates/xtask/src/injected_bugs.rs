@@ -9,33 +9,33 @@ use anyhow::{Result, bail};
 
 use crate::command::{self, say};
 
-/// A bug.
+/// An injected bug.
 struct Bug {
-    /// As `KEYRAFT_TEST_PLANT` names it.
+    /// Its value of `KEYRAFT_TEST_PLANT`.
     name: &'static str,
-    /// What it does.
+    /// A description of its effect.
     what: &'static str,
-    /// Where it must be found: what follows `cargo test --workspace`.
+    /// The tests that must find it, as arguments of `cargo test --workspace`.
     found_by: &'static [&'static str],
 }
 
-/// The log, the group under faults, and what commands do.
+/// The tests of the log, of the simulated cluster under faults, and of the commands' effects.
 const COMMANDS: &[&str] =
-    &["--lib", "--", "machine::origins", "machine::tests::commands", "engine::sim::whatever"];
+    &["--lib", "--", "machine::origins", "machine::tests::commands", "engine::sim::invariants_hold"];
 
 const BUGS: [Bug; COUNT as usize] = [
     Bug { name: "ack-before-fsync", what: "entries count as synced before they are", found_by: COMMANDS },
     Bug {
         name: "reused-id",
-        what: "a wiped disk takes the node id of the one before it",
+        what: "a wiped disk reuses the node id of its predecessor",
         found_by: &["--lib", "--", "members::bootstrap"],
     },
     Bug {
         name: "window-by-count",
-        what: "answers are kept by their number, not until they have arrived",
+        what: "responses are retained by count, not until they are acknowledged",
         found_by: COMMANDS,
     },
-    Bug { name: "no-window", what: "a command that is asked again is done again", found_by: COMMANDS },
+    Bug { name: "no-window", what: "a retried command is applied again", found_by: COMMANDS },
     Bug {
         name: "end-deletes-row",
         what: "the end of a session deletes its row",
@@ -44,10 +44,10 @@ const BUGS: [Bug; COUNT as usize] = [
     Bug { name: "panicking-command", what: "a command panics while it is decided", found_by: COMMANDS },
 ];
 
-/// Seeds of the simulation without a bug.
+/// The number of simulation seeds without a bug.
 const SEEDS: &str = "40";
-/// Seeds that a bug may take to be found; the first that finds it is the last. Elections are chance, and a disk that
-/// acknowledges too early must lose its power at the right moment.
+/// The maximum number of seeds to find a bug; the run stops at the first that does. Elections are random, and a disk
+/// that acknowledges too early must lose power at the right moment.
 const SEEDS_MOST: &str = "600";
 
 /// The number of bugs that [`run`] injects.
@@ -91,7 +91,7 @@ fn test(found_by: &[&str], history: &std::path::Path) -> Command {
     command
 }
 
-/// The tests that failed, and whether all went well. A build that fails is no test that fails.
+/// Returns the failed tests and whether the command succeeded. A build failure is an error, not a failed test.
 fn failures(command: &mut Command) -> Result<(Vec<String>, bool)> {
     let output = command.output()?;
     let text = String::from_utf8_lossy(&output.stdout);
@@ -102,7 +102,7 @@ fn failures(command: &mut Command) -> Result<(Vec<String>, bool)> {
     Ok((failed, output.status.success()))
 }
 
-/// The names under the last `failures:` of each test binary.
+/// Returns the names under the last `failures:` of each test binary.
 fn failed(text: &str) -> Vec<String> {
     let mut names = Vec::new();
     let mut lists = false;
@@ -117,7 +117,7 @@ fn failed(text: &str) -> Vec<String> {
     names
 }
 
-/// The first few.
+/// Formats the first few test names.
 fn summary(failed: &[String]) -> String {
     const SHOWN: usize = 3;
     let shown = failed.iter().take(SHOWN).map(|name| name.rsplit("::").next().unwrap_or(name));

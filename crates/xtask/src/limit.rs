@@ -1,4 +1,4 @@
-//! Ends what hangs: a test that waits for ever fails its suite, and does not take the whole run with it.
+//! Kills hung commands, so that a test that never ends fails only its own suite.
 
 use std::{
     collections::BTreeMap,
@@ -9,17 +9,17 @@ use std::{
     time::Duration,
 };
 
-/// How long one command may take, a build from nothing included.
+/// The time limit of one command, including a clean build.
 const LIMIT: Duration = Duration::from_mins(40);
 
-/// Watches a command until it is told that the command has ended.
+/// A watchdog that runs until it is notified that its command has ended.
 pub(crate) struct Watch {
     ended: Sender<()>,
     watcher: JoinHandle<bool>,
 }
 
 impl Watch {
-    /// Over the process of that id and all that descend from it.
+    /// Starts watching a process and all its descendants.
     pub(crate) fn over(process: u32) -> Self {
         let (ended, end) = mpsc::channel();
         let watcher = thread::spawn(move || {
@@ -32,28 +32,30 @@ impl Watch {
         Self { ended, watcher }
     }
 
-    /// The command has ended; why, if it was made to.
+    /// Stops watching. Returns a failure message if the command was killed.
     pub(crate) fn done(self) -> Option<String> {
         drop(self.ended);
         let late = self.watcher.join().unwrap_or_default();
-        late.then(|| format!("FAILED: ended after {} minutes; see which test ran last", LIMIT.as_secs() / 60))
+        late.then(|| {
+            format!("FAILED: killed after {} minutes; see which test ran last", LIMIT.as_secs() / 60)
+        })
     }
 }
 
-/// Every process and its parent, where the system tells.
+/// Returns the parent of every process, if `/proc` is available.
 fn parents() -> BTreeMap<u32, u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().filter_map(Result::ok);
     let processes = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
     processes.filter_map(|process: u32| Some((process, parent(process)?))).collect()
 }
 
-/// `/proc/PID/stat`: the parent follows the state, which follows the name in brackets.
+/// Reads the parent from `/proc/PID/stat`, where it follows the name in parentheses and the state.
 fn parent(process: u32) -> Option<u32> {
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
     stat.rsplit_once(')')?.1.split_whitespace().nth(1)?.parse().ok()
 }
 
-/// A process and all that descend from it, eldest first.
+/// Returns a process and all its descendants, parents first.
 fn family(eldest: u32, parents: &BTreeMap<u32, u32>) -> Vec<u32> {
     let mut family = vec![eldest];
     let mut next = 0;
@@ -66,7 +68,7 @@ fn family(eldest: u32, parents: &BTreeMap<u32, u32>) -> Vec<u32> {
 
 fn kill(processes: &[u32]) {
     let ids = processes.iter().map(u32::to_string);
-    // Whoever is gone already needs no killing.
+    // Some of the processes may have exited already.
     let _ = Command::new("kill").arg("-KILL").args(ids).status();
 }
 

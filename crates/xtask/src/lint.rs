@@ -48,7 +48,7 @@ pub(crate) fn run() -> Result<()> {
     Ok(())
 }
 
-/// The files that Git tracks or would add, with their languages.
+/// Returns the files that Git tracks or would add, with their languages.
 fn checked_files() -> Result<Vec<(String, Language)>> {
     let exempt = fs::read_to_string(root().join(CONFIG).join("exempt.txt")).context("exempt.txt")?;
     let list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];

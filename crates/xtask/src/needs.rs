@@ -1,7 +1,7 @@
 //! Finds or installs the programs that the test suites and linters need.
 //!
-//! On a Debian machine that is ours to change (we are root) missing packages are installed, and that is said;
-//! elsewhere the one command that installs them is told at the end.
+//! When running as root on Debian, missing packages are installed and reported. Elsewhere, the command that installs
+//! them is printed at the end.
 
 use std::{
     path::{Path, PathBuf},
@@ -11,7 +11,7 @@ use std::{
 
 use crate::command::{self, say};
 
-/// Programs that tests drive, and the Debian packages that bring them.
+/// Programs that tests run, and the Debian packages that provide them.
 struct Need {
     what: &'static str,
     packages: &'static [&'static str],
@@ -59,7 +59,7 @@ const JAVA: Need = Need {
 const SHELLCHECK: Need =
     Need { what: "shellcheck", packages: &["shellcheck"], is_there: || program("shellcheck") };
 
-/// The folder with PostgreSQL's server programs.
+/// Returns the folder with PostgreSQL's server programs.
 pub(crate) fn postgres() -> Result<PathBuf, String> {
     POSTGRES.bring()?;
     postgres_binaries().ok_or_else(|| POSTGRES.missing())
@@ -74,52 +74,52 @@ fn postgres_binaries() -> Option<PathBuf> {
     folders.into_iter().find(|folder| folder.join("initdb").exists() && folder.join("postgres").exists())
 }
 
-/// The connection pooler.
+/// Ensures that the connection pooler is installed.
 pub(crate) fn pgbouncer() -> Result<(), String> {
     PGBOUNCER.bring()
 }
 
-/// A browser and its driver.
+/// Ensures that a browser and its driver are installed.
 pub(crate) fn chromium() -> Result<(), String> {
     CHROMIUM.bring()
 }
 
-/// Node and its package manager; the packages themselves are fetched by the tests.
+/// Ensures that Node and its package manager are installed. The tests fetch their own packages.
 pub(crate) fn node() -> Result<(), String> {
     NODE.bring()
 }
 
-/// Apache with its OpenID Connect module, as Debian ships them.
+/// Ensures that Debian's Apache and its OpenID Connect module are installed.
 pub(crate) fn apache() -> Result<(), String> {
     APACHE.bring()
 }
 
-/// Python that can make an environment of its own; the packages in it are fetched by the tests.
+/// Ensures that Python with `venv` is installed. The tests fetch their own packages.
 pub(crate) fn python() -> Result<(), String> {
     PYTHON.bring()
 }
 
-/// Java and Maven; the tools themselves are fetched by the tests.
+/// Ensures that Java and Maven are installed. The tests fetch their own tools.
 pub(crate) fn java() -> Result<(), String> {
     JAVA.bring()
 }
 
-/// The linter for shell scripts.
+/// Ensures that the linter for shell scripts is installed.
 pub(crate) fn shellcheck() -> Result<(), String> {
     SHELLCHECK.bring()
 }
 
-/// The Go toolchain. Debian's own is too old before Debian 13, so it is not installed from there.
+/// Checks for the Go toolchain. Debian's own is too old before Debian 13, so it is not installed from there.
 pub(crate) fn go() -> Result<(), String> {
     if program("go") { Ok(()) } else { Err("Go 1.23 or newer is missing (https://go.dev/dl)".to_owned()) }
 }
 
-/// Whether this is a run whose verdict others rely on: there a suite that lacks something has failed.
+/// Whether this is a CI run, in which a missing prerequisite fails its suite.
 pub(crate) fn is_ci() -> bool {
     std::env::var_os("CI").is_some()
 }
 
-/// The one command that brings what is still missing.
+/// Returns the command that installs the missing prerequisites.
 pub(crate) fn remedy() -> Option<String> {
     let missing =
         [POSTGRES, PGBOUNCER, CHROMIUM, NODE, APACHE, PYTHON].into_iter().filter(|need| !(need.is_there)());
@@ -128,7 +128,7 @@ pub(crate) fn remedy() -> Option<String> {
 }
 
 impl Need {
-    /// Installs it where it is missing and may be installed.
+    /// Installs the prerequisite if it is missing and installing is allowed.
     fn bring(&self) -> Result<(), String> {
         if !(self.is_there)() {
             install(self);
@@ -154,11 +154,11 @@ fn install(need: &Need) {
     if !program("apt-get") || !is_root() {
         return;
     }
-    say(&format!("{} is missing and gets installed: {}", need.what, need.packages.join(" ")));
+    say(&format!("{} is missing; installing {}", need.what, need.packages.join(" ")));
     let apt = |arguments: &[&str]| {
         let mut command = Command::new("apt-get");
         command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive");
-        // What cannot be installed shows as missing right after.
+        // A failed installation is reported as a missing prerequisite afterwards.
         let _ = command::run(&mut command);
     };
     UPDATE.call_once(|| apt(&["update", "-q"]));
@@ -167,7 +167,7 @@ fn install(need: &Need) {
     apt(&arguments);
 }
 
-/// Whether this process may change the machine.
+/// Whether this process runs as root and may install packages.
 pub(crate) fn is_root() -> bool {
     command::output(Command::new("id").arg("-u")).is_ok_and(|id| id.trim() == "0")
 }

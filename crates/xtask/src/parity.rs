@@ -14,39 +14,39 @@ use crate::{
     suites::{Outcome, Server, Suite},
 };
 
-/// What to do with the recorded answers.
+/// The subcommands of `parity`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Parity {
-    /// Replay and judge; without an address, against the binary of this tree.
+    /// Replay the recorded requests and compare the responses, by default against this tree's binary.
     Run {
         /// Base URL of a running server whose administrator is admin/admin.
         url: Option<String>,
-        /// Areas to judge, separated by commas; the others are still sent.
+        /// Comma-separated areas to compare; requests of other areas are still sent.
         #[arg(long)]
         areas: Option<String>,
         /// Parts to run: fresh, exchanges, tokens or pages.
         #[arg(long)]
         only: Option<String>,
-        /// Start so many nodes over one PostgreSQL, and ask each in its turn.
+        /// Start this many nodes on one PostgreSQL, and send requests to each in turn.
         #[arg(long, conflicts_with = "url")]
         nodes: Option<u8>,
     },
     /// Show the whole report of the last run.
     Report,
-    /// Send the requests to a server and write what it answers, normalised.
+    /// Send the requests to a server and write its normalized responses.
     Record {
         /// Base URL of a running server whose administrator is admin/admin.
         url: String,
-        /// Requests in the form of `tests/parity/data/exchanges.jsonl`, which is taken without a file.
+        /// File with requests in the format of `tests/parity/data/exchanges.jsonl` (default: that file).
         #[arg(long)]
         requests: Option<PathBuf>,
-        /// Where to write.
+        /// Output file.
         #[arg(long, default_value = "target/parity-recorded.jsonl")]
         to: PathBuf,
     },
 }
 
-/// Runs one of them.
+/// Runs a subcommand.
 pub(crate) fn run(verb: &Parity) -> Result<()> {
     let mut suite = command::test(["--test", "parity"]);
     match verb {

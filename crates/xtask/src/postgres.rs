@@ -1,4 +1,4 @@
-//! A PostgreSQL of this run's own: in a folder below the target folder, on a free port, gone afterwards.
+//! Runs a temporary PostgreSQL for one run, in a temporary folder and on a free port.
 
 use std::{
     fs::File,
@@ -16,7 +16,7 @@ use crate::{
     needs,
 };
 
-/// The server; it ends with this value.
+/// The server, which is stopped on drop.
 pub(crate) struct Postgres {
     server: Child,
     folder: PathBuf,
@@ -24,7 +24,7 @@ pub(crate) struct Postgres {
 }
 
 impl Postgres {
-    /// Makes a database folder and starts a server on it. Its superuser is `postgres`, without a password.
+    /// Creates a data folder and starts a server on it. Its superuser is `postgres`, without a password.
     pub(crate) fn start(binaries: &Path) -> Result<Self> {
         let folder = std::env::temp_dir().join(format!("keyraft-postgres-{}", std::process::id()));
         std::fs::create_dir_all(&folder)?;
@@ -47,9 +47,9 @@ impl Postgres {
         let log = File::create(folder.join("log"))?;
         let mut postgres = unprivileged(user, &binaries.join("postgres"));
         postgres.arg("-D").arg(&data).args(["-p", &port.to_string(), "-c", "listen_addresses=127.0.0.1"]);
-        // Statements outside a transaction are to be as strict as those inside, which ask for it themselves.
+        // Make statements outside a transaction as strict as transactions, which set their isolation level themselves.
         postgres.args(["-c", "default_transaction_isolation=serializable"]);
-        // Tests lose nothing worth an fsync; connections are many, because each test has a database of its own.
+        // Tests need no fsync. They need many connections, because each test has its own database.
         postgres.args(["-c", "unix_socket_directories=", "-c", "fsync=off", "-c", "max_connections=400"]);
         let server = postgres
             .current_dir(&folder)
@@ -62,7 +62,7 @@ impl Postgres {
         started.wait()
     }
 
-    /// Where it listens, as the superuser.
+    /// Returns the superuser's connection URL.
     pub(crate) fn url(&self) -> String {
         format!("postgres://postgres@127.0.0.1:{}/postgres?sslmode=disable", self.port)
     }
@@ -76,7 +76,7 @@ impl Postgres {
                 return Ok(self);
             }
             if self.server.try_wait()?.is_some() {
-                bail!("postgres ended: {log}");
+                bail!("postgres exited: {log}");
             }
             sleep(Duration::from_millis(50));
         }
@@ -86,14 +86,14 @@ impl Postgres {
 
 impl Drop for Postgres {
     fn drop(&mut self) {
-        // SIGINT is its fast shutdown; killed at once it would leave its shared memory behind.
+        // SIGINT is its fast shutdown; SIGKILL would leave its shared memory behind.
         let _ = Command::new("kill").args(["-INT", &self.server.id().to_string()]).status();
         let _ = self.server.wait();
         let _ = std::fs::remove_dir_all(&self.folder);
     }
 }
 
-/// PostgreSQL refuses to run as root; then it runs as the user of its Debian package, or as nobody.
+/// Returns the user to run PostgreSQL as, which refuses to run as root: that of its Debian package, or `nobody`.
 fn user() -> Option<&'static str> {
     if !needs::is_root() {
         return None;

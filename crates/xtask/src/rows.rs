@@ -1,7 +1,7 @@
-//! The table of what several nodes must survive (`tests/cluster/rows.toml`), and how often a run has shown each row.
+//! Reports how often a run covered each failure scenario of a cluster (`tests/cluster/rows.toml`).
 //!
-//! Many rows are shown by tests that need no three processes, in whichever suite is the cheapest; so they are counted over
-//! all suites.
+//! Many scenarios are covered by tests that do not need three processes, in the cheapest suitable suite, so they are
+//! counted across all suites.
 
 use std::collections::BTreeMap;
 
@@ -10,35 +10,35 @@ use toml::{Table, Value};
 
 use crate::command::{root, say};
 
-/// Where the table is.
+/// The path of the table.
 const TABLE: &str = "tests/cluster/rows.toml";
 
-/// How often tests have run, by their names without the modules around them.
+/// The number of runs of each test, by its name without the module path.
 pub(crate) type Ran = BTreeMap<String, u32>;
 
-/// One thing that happens.
+/// One scenario.
 #[derive(Debug)]
 struct Row {
     scenario: String,
-    /// The files and names of the tests that show what comes of it.
+    /// The files and names of the tests that cover it.
     tests: Vec<(String, String)>,
 }
 
-/// The test that a line of a test program's output says has run.
+/// Returns the test that a line of test output reports as run.
 pub(crate) fn test_of(line: &str) -> Option<&str> {
     let (name, verdict) = line.strip_prefix("test ")?.split_once(" ... ")?;
     let name = name.rsplit("::").next().unwrap_or(name);
     (!verdict.starts_with("ignored") && !name.contains(' ')).then_some(name)
 }
 
-/// Adds what has run as well.
+/// Adds `more` to the counts.
 pub(crate) fn add(ran: &mut Ran, more: &Ran) {
     for (test, times) in more {
         *ran.entry(test.clone()).or_default() += times;
     }
 }
 
-/// Says how often each row was shown; the scenarios of those that were not. Says nothing where none was.
+/// Prints how often each scenario was covered, and returns those that were not. Prints nothing if none was covered.
 pub(crate) fn tell(ran: &Ran) -> Result<Vec<String>> {
     let mut missing = Vec::new();
     let mut lines = Vec::new();
@@ -51,7 +51,7 @@ pub(crate) fn tell(ran: &Ran) -> Result<Vec<String>> {
     }
     if missing.len() < lines.len() {
         let shown = lines.len() - missing.len();
-        say(&format!("\n== what several nodes must survive: {shown} of {} rows shown", lines.len()));
+        say(&format!("\n== cluster failure scenarios: {shown} of {} covered", lines.len()));
         for line in &lines {
             say(line);
         }
@@ -83,7 +83,7 @@ mod tests {
 
     use super::*;
 
-    /// Names of the tests in a file: functions that are marked as such, or the steps of a story in Python.
+    /// Returns the test names in a file: functions with a test attribute, or the steps of a Python test.
     fn tests_in(file: &Path) -> Vec<String> {
         let text = std::fs::read_to_string(file).unwrap_or_default();
         let mut is_marked = file.extension().is_some_and(|kind| kind == "py");
@@ -134,7 +134,7 @@ mod tests {
             );
             for (file, name) in tests {
                 assert!(tests_in(&root().join(file)).contains(name), "{scenario}: {file} has no test {name}");
-                // They are counted by their names.
+                // Tests are counted by name.
                 assert!(
                     count.get(name).is_none_or(|count| *count == 1),
                     "{name} is the name of several tests"

@@ -1,5 +1,5 @@
-//! Lists what the server is made of, as `CycloneDX` has it: who must know whether a flaw somewhere concerns an image
-//! reads it there.
+//! Generates the server's software bill of materials in `CycloneDX` format, for checking whether a vulnerability
+//! affects an image.
 
 use std::collections::BTreeSet;
 
@@ -8,13 +8,13 @@ use serde_json::{Value, json};
 
 use crate::command::{cargo, output, say};
 
-/// Prints the list.
+/// Prints the SBOM.
 pub(crate) fn run() -> Result<()> {
     say(&text()?);
     Ok(())
 }
 
-/// The list as JSON.
+/// Returns the SBOM as JSON.
 pub(crate) fn text() -> Result<String> {
     let tree = ["tree", "--locked", "--package", "keyraft", "--edges", "normal"];
     let form = ["--prefix", "none", "--format", "{p}\t{l}"];
@@ -43,7 +43,7 @@ struct Part {
     licence: String,
 }
 
-/// Reads `name v1.2.3 (remarks)`, a tab, and the licence; a package that was listed before has a star behind it.
+/// Parses `name v1.2.3 (remarks)`, a tab, and the licence. A repeated package ends with an asterisk.
 fn part(line: &str) -> Result<Part> {
     let (package, licence) = line.split_once('\t').with_context(|| format!("no licence in {line:?}"))?;
     let mut words = package.split(' ');

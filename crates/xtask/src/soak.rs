@@ -1,8 +1,8 @@
-//! `cargo xtask soak`: the long forms of what the test suites run in a short one.
+//! `cargo xtask soak`: runs the long variants of tests that the suites run briefly.
 //!
-//! The simulated cluster, seed after seed; a hundred thousand walks to the login page; starting at once, again and
-//! again; the recorded answers at three nodes; three processes with a fault every ten seconds. What was done is
-//! written to files, and whoever finds a violation prints its seed and where its history is.
+//! The parts are the simulated cluster with many seeds, a hundred thousand visits to the login page, repeated
+//! simultaneous starts, the recorded responses on three nodes, and three processes with a fault every ten seconds.
+//! Histories are written to files, and a test that finds a violation prints its seed and the path of its history.
 
 use std::{path::Path, process::Command};
 
@@ -15,19 +15,19 @@ use crate::{
     postgres::Postgres,
 };
 
-/// How long, and what.
+/// Options of `soak`.
 #[derive(Debug, Args)]
 pub(crate) struct Soak {
-    /// Minutes for the simulation, and again for the processes.
+    /// Minutes for the simulation, and again for the fault test.
     #[arg(long, default_value_t = 30)]
     minutes: u32,
-    /// Where chance begins.
+    /// First random seed.
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// Only these parts.
+    /// Run only these parts.
     #[arg(long, value_delimiter = ',')]
     only: Vec<Part>,
-    /// Instead of all that: put bugs in, one after the other, and see that the tests find each.
+    /// Instead, inject bugs one at a time and check that the tests find each.
     #[arg(long, conflicts_with_all = ["minutes", "seed", "only"])]
     plant: bool,
 }
@@ -35,15 +35,15 @@ pub(crate) struct Soak {
 /// A part of the soak.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// The simulated cluster, seed after seed.
+    /// The simulated cluster, with many seeds.
     Simulation,
-    /// A hundred thousand strangers at the login page.
+    /// A hundred thousand unauthenticated visits to the login page.
     Walks,
     /// Three nodes started at once, a hundred times.
     Starts,
-    /// The rows of the cluster suite with long times.
+    /// The scenarios of the cluster suite, with long durations.
     Rows,
-    /// Three processes, a fault every ten seconds, and a look at the history.
+    /// Three processes with a fault every ten seconds, followed by a check of the history.
     Faults,
 }
 
@@ -79,11 +79,11 @@ impl Soak {
         let (minutes, seed) = (self.minutes.to_string(), self.seed.to_string());
         match part {
             Part::Simulation => {
-                let mut command = tests(&["--lib"], &["engine::sim::whatever"]);
+                let mut command = tests(&["--lib"], &["engine::sim::invariants_hold"]);
                 command.env("KEYRAFT_MINUTES", minutes).env("KEYRAFT_FIRST_SEED", seed);
                 shows(command.env("KEYRAFT_HISTORY", history))
             }
-            Part::Walks => shows(tests(&["--test", "e2e"], &["walks"]).env("KEYRAFT_LONG", "1")),
+            Part::Walks => shows(tests(&["--test", "e2e"], &["footprint::"]).env("KEYRAFT_LONG", "1")),
             Part::Starts => {
                 let mut command = tests(&["--test", "integration"], &["three_nodes_started_at_once"]);
                 shows(command.env("KEYRAFT_TEST_FORMATIONS", "100"))
@@ -104,16 +104,18 @@ impl Soak {
     }
 }
 
-/// Rows that take longer where `KEYRAFT_LONG` is set: many starts, a minute of standing still, five of a lost mesh.
-const LONG_ROWS: &[&str] = &["started_at_once", "stood_still", "mesh_that_is_lost"];
+/// The scenarios that take longer with `KEYRAFT_LONG`: many starts, a one-minute pause, and five minutes without the
+/// mesh.
+const LONG_ROWS: &[&str] = &["concurrent_first_start", "paused_leader", "full_partition"];
 
-/// Tests of a target whose names hold one of these, one after the other, with what they say.
+/// Returns the command that runs a target's tests whose names contain one of `names`, one at a time and with their
+/// output.
 fn tests(target: &[&str], names: &[&str]) -> Command {
     let targets = target.iter().chain(&["--"]).chain(names).chain(&["--test-threads=1", "--nocapture"]);
     test(targets.copied())
 }
 
-/// Runs a command for as long as it takes; whether it went well.
+/// Runs a command without a time limit, and returns whether it succeeded.
 fn shows(command: &mut Command) -> Result<bool> {
     say(&format!("$ {}", shown(command)));
     Ok(command.status()?.success())

@@ -24,7 +24,8 @@ const CLUSTERS_PER_CORE: usize = 2;
 /// More tests at once would exhaust the connections of the PostgreSQL that they share.
 const MAX_TESTS_AT_ONCE: usize = 8;
 /// The modules of the cluster suite that saturate the machine or assert on timing. Their tests run one at a time.
-const EXCLUSIVE: [&str; 7] = ["crush::", "failover::", "faults::", "load::", "login::", "races::", "wires::"];
+const EXCLUSIVE: [&str; 7] =
+    ["overload::", "failover::", "faults::", "load::", "login::", "races::", "partitions::"];
 /// The values of `KEYRAFT_TEST_DB` with which the e2e suite runs only under `--full`.
 const RELAYS: [&str; 3] = ["pgbouncer-session", "pgbouncer-transaction", "crdb-proxy"];
 /// The test targets that the unit suite runs besides libraries and binaries. A name selects it in every package.
@@ -85,7 +86,7 @@ impl Suite {
         !matches!(self, Self::Bugs | Self::Helm)
     }
 
-    /// The suites to run, in order.
+    /// Returns the suites to run, in order.
     fn selected(named: &[Self], full: bool) -> Vec<Self> {
         let is_selected =
             |suite: &Self| if named.is_empty() { full || suite.is_quick() } else { named.contains(suite) };
@@ -93,27 +94,26 @@ impl Suite {
     }
 }
 
-/// How a suite ended.
+/// The outcome of a suite.
 pub(crate) struct Outcome {
     suite: Suite,
     tally: Tally,
     good: bool,
-    /// Why it, or a part of it, was left out.
+    /// The reasons why it, or a part of it, was left out.
     left_out: Vec<String>,
     failures: Vec<String>,
-    /// Which tests have run, and how often.
+    /// The number of runs of each test.
     ran: Ran,
 }
 
 impl Outcome {
-    /// Of a suite that has not begun.
+    /// Creates the outcome of a suite that has not started.
     pub(crate) fn of(suite: Suite) -> Self {
         let (left_out, failures) = (Vec::new(), Vec::new());
         Self { suite, tally: Tally::default(), good: true, left_out, failures, ran: Ran::new() }
     }
 
-    /// Notes what the machine does not have: then the suite, or a part of it, is left out. Where others rely on the
-    /// verdict, that is a failure.
+    /// Records a missing prerequisite, which leaves out the suite or a part of it. In CI, that is a failure.
     fn lacks(&mut self, why: String, is_ci: bool) {
         self.left_out.push(why);
         self.good &= !is_ci;
@@ -151,7 +151,7 @@ pub(crate) fn run(named: &[Suite], full: bool) -> Result<()> {
     let slow = Suite::ALL.into_iter().filter(|suite| named.is_empty() && !suites.contains(suite));
     summary(&outcomes, &slow.collect::<Vec<_>>())?;
     if named.is_empty() && needs::is_ci() && !missing.is_empty() {
-        bail!("not shown, though all suites ran: {}", missing.join("; "));
+        bail!("scenarios not covered, although all suites ran: {}", missing.join("; "));
     }
     Ok(())
 }
@@ -161,7 +161,7 @@ fn run_suite(suite: Suite, full: bool) -> Result<Outcome> {
     match suite {
         Suite::Unit => unit(&mut outcome)?,
         Suite::Cockroach => folder(&mut outcome, "tests/cockroach", needs::go())?,
-        // It says by itself that there is no cluster.
+        // The script itself reports a missing Kubernetes cluster.
         Suite::Helm => folder(&mut outcome, "tests/helm", needs::python())?,
         Suite::Bugs => bugs(&mut outcome),
         Suite::Browser => {
@@ -188,7 +188,7 @@ fn run_suite(suite: Suite, full: bool) -> Result<Outcome> {
     Ok(outcome)
 }
 
-/// Enables the slow parts of a quick suite, or notes that they are left out.
+/// Enables the slow parts of a quick suite, or records that they are left out.
 fn slow_tests(outcome: &mut Outcome, command: &mut Command, full: bool, what: &str) {
     if full {
         command.env("KEYRAFT_TEST_FULL", "1");
@@ -197,7 +197,8 @@ fn slow_tests(outcome: &mut Outcome, command: &mut Command, full: bool, what: &s
     }
 }
 
-/// Third-party libraries and tools. A test whose program is missing skips itself, and so do the slow ones without `full`.
+/// Tests third-party libraries and tools. A test whose program is missing skips itself, and so do the slow ones without
+/// `full`.
 fn clients(outcome: &mut Outcome, full: bool) -> Result<()> {
     for found in [needs::node(), needs::chromium(), needs::apache(), needs::python(), needs::go()] {
         outcome.needs(found);
@@ -213,14 +214,14 @@ fn clients(outcome: &mut Outcome, full: bool) -> Result<()> {
     count(outcome, &mut command)
 }
 
-/// A PostgreSQL for tests: the one that is named, or one of this run's own while the value lives.
+/// A PostgreSQL for tests: the one that `KEYRAFT_TEST_PG_URL` names, or a temporary one that is stopped on drop.
 pub(crate) enum Server {
     Named(String),
     Own(Postgres),
 }
 
 impl Server {
-    /// `None`, and said so, where there is none.
+    /// Finds or starts a server. If there is none, records that in `outcome` and returns `None`.
     pub(crate) fn find(outcome: &mut Outcome, what: &str) -> Result<Option<Self>> {
         Ok(match (std::env::var("KEYRAFT_TEST_PG_URL"), needs::postgres()) {
             (Ok(url), _) => Some(Self::Named(url)),
@@ -232,7 +233,7 @@ impl Server {
         })
     }
 
-    /// Where it listens.
+    /// Returns the connection URL.
     pub(crate) fn url(&self) -> String {
         match self {
             Self::Named(url) => url.clone(),
@@ -241,12 +242,12 @@ impl Server {
     }
 }
 
-/// The database servers to test on, as values of `KEYRAFT_TEST_DB`.
+/// Returns the database servers to test on, as values of `KEYRAFT_TEST_DB`.
 fn databases() -> Vec<&'static str> {
     ["pg"].into_iter().chain(std::env::var_os("KEYRAFT_TEST_CRDB_URL").map(|_| "crdb")).collect()
 }
 
-/// The e2e suite again on each database server, and with `full` through each of the [`RELAYS`].
+/// Runs the e2e suite again on each database server, and with `full` through each of the [`RELAYS`].
 fn on_servers(outcome: &mut Outcome, full: bool) -> Result<()> {
     let Some(server) = Server::find(outcome, "e2e")? else { return Ok(()) };
     let has_pooler = outcome.needs(needs::pgbouncer());
@@ -264,7 +265,7 @@ fn on_servers(outcome: &mut Outcome, full: bool) -> Result<()> {
     Ok(())
 }
 
-/// The same answers from three nodes, each asked in its turn: as many must pass as at one.
+/// Runs the parity suite on three nodes in turn. As many tests must pass as on one node.
 fn at_three_nodes(outcome: &mut Outcome) -> Result<()> {
     let Some(server) = Server::find(outcome, "three nodes")? else { return Ok(()) };
     let mut command = test(["--test", "parity"]);
@@ -280,10 +281,10 @@ fn at_three_nodes(outcome: &mut Outcome) -> Result<()> {
     Ok(())
 }
 
-/// Clusters of real processes on one PostgreSQL: first several at a time, then the [`EXCLUSIVE`] ones.
+/// Runs clusters of real processes on one PostgreSQL: first several at a time, then the [`EXCLUSIVE`] ones.
 fn cluster(outcome: &mut Outcome) -> Result<()> {
     let Some(server) = Server::find(outcome, "the cluster")? else { return Ok(()) };
-    // One row has a browser.
+    // One scenario needs a browser.
     outcome.needs(needs::chromium());
     let target = ["--test", "cluster", "--", "--nocapture"];
     for kind in databases() {
@@ -298,7 +299,7 @@ fn cluster(outcome: &mut Outcome) -> Result<()> {
     Ok(())
 }
 
-/// Everything but the suites around the binary, against a PostgreSQL of its own where there is one.
+/// Runs everything except the suites that test the binary, on a PostgreSQL if one is available.
 fn unit(outcome: &mut Outcome) -> Result<()> {
     let postgres = Server::find(outcome, "the store")?;
     if std::env::var_os("KEYRAFT_TEST_CRDB_URL").is_none() {
@@ -313,7 +314,7 @@ fn unit(outcome: &mut Outcome) -> Result<()> {
     count(outcome, &mut command)
 }
 
-/// `cargo test` with `per_core` tests at a time on each core, unless `RUST_TEST_THREADS` says otherwise.
+/// Returns `cargo test` with `per_core` tests at a time on each core, unless `RUST_TEST_THREADS` says otherwise.
 fn parallel<'a>(arguments: impl IntoIterator<Item = &'a str>, per_core: usize) -> Command {
     let mut command = test(arguments);
     if std::env::var_os("RUST_TEST_THREADS").is_none() {
@@ -334,11 +335,11 @@ fn bugs(outcome: &mut Outcome) {
     }
 }
 
-/// A folder with a script of its own, because other people's tools run there.
+/// Runs a suite that has its own script, because it uses third-party tools.
 fn folder(outcome: &mut Outcome, path: &str, ready: Result<(), String>) -> Result<()> {
     let script = root().join(path).join("run");
     if !script.exists() {
-        outcome.lacks(format!("{path} is not there"), needs::is_ci());
+        outcome.lacks(format!("{path} does not exist"), needs::is_ci());
     } else if outcome.needs(ready) {
         let mut command = Command::new(script);
         count(outcome, command.current_dir(root()))?;
@@ -371,7 +372,7 @@ fn summary(outcomes: &[Outcome], slow: &[Suite]) -> Result<()> {
     }
     say(&format!("{} passed, {} failed, {} skipped", total.passed, total.failed, total.skipped));
     if let Some(command) = needs::remedy() {
-        say(&format!("what is missing comes with: {command}"));
+        say(&format!("to install what is missing, run: {command}"));
     }
     let bad: Vec<&str> =
         outcomes.iter().filter(|outcome| !outcome.good).map(|outcome| outcome.suite.name()).collect();

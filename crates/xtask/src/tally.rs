@@ -1,4 +1,4 @@
-//! Counts tests while their output passes by.
+//! Counts test results while forwarding their output.
 
 use std::{
     io::{BufRead as _, BufReader, Read},
@@ -17,7 +17,7 @@ use crate::{
     rows::{Ran, test_of},
 };
 
-/// How many tests ended how.
+/// The numbers of passed, failed and skipped tests.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Tally {
     pub(crate) passed: u32,
@@ -34,8 +34,8 @@ impl AddAssign for Tally {
 }
 
 impl Tally {
-    /// Reads a closing line: cargo's (`test result: ok. 3 passed; 0 failed; 1 ignored; …`), or a plain
-    /// `3 passed, 0 failed, 1 skipped`, with a word and a colon before it or none.
+    /// Parses a summary line: Cargo's (`test result: ok. 3 passed; 0 failed; 1 ignored; …`), or a plain
+    /// `3 passed, 0 failed, 1 skipped` with an optional `word:` prefix.
     fn of_line(line: &str) -> Option<Self> {
         let counts = match line.strip_prefix("test result: ") {
             Some(rest) => rest.split_once(". ")?.1,
@@ -58,18 +58,18 @@ impl Tally {
     }
 }
 
-/// What became of a command that runs tests.
+/// The result of a command that runs tests.
 pub(crate) struct Counted {
     pub(crate) tally: Tally,
-    /// Whether it ended well.
+    /// Whether the command succeeded.
     pub(crate) good: bool,
-    /// One line for each test that failed, or that was running when the command was ended.
+    /// One line for each test that failed, or that was running when the command was killed.
     pub(crate) failures: Vec<String>,
-    /// Which tests have run, and how often.
+    /// The number of runs of each test.
     pub(crate) ran: Ran,
 }
 
-/// Runs `command`, shows what it writes, and counts.
+/// Runs `command`, forwards its output, and counts the results.
 pub(crate) fn counted(command: &mut Command) -> Result<Counted> {
     let name = shown(command);
     say(&format!("$ {name}"));
@@ -77,7 +77,7 @@ pub(crate) fn counted(command: &mut Command) -> Result<Counted> {
     let mut child = command.spawn().with_context(|| format!("cannot run {name}"))?;
     let watch = Watch::over(child.id());
     let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
-    // Both at once: a program that waits for one of them to be read would never end.
+    // Read both pipes concurrently, or the program could block on a full one.
     let failures = Arc::new(Mutex::new(Failures::default()));
     let hear = |failures: &Mutex<Failures>, line: &str| {
         failures.lock().unwrap_or_else(PoisonError::into_inner).hear(line);
@@ -98,7 +98,7 @@ pub(crate) fn counted(command: &mut Command) -> Result<Counted> {
         }
         0
     });
-    // A test that left itself out has counted as passed.
+    // A test that skipped itself was counted as passed.
     let skipped = skipped.join().unwrap_or_default();
     tally.skipped += skipped;
     tally.passed = tally.passed.saturating_sub(skipped);
@@ -111,7 +111,7 @@ pub(crate) fn counted(command: &mut Command) -> Result<Counted> {
     Ok(Counted { tally, good: good && late.is_none(), failures: failures.lines(late.is_some()), ran })
 }
 
-/// Shows every line of `output` and adds up what `count` says of each.
+/// Prints every line of `output` and sums the results of `count` for them.
 fn follow(output: Option<impl Read>, mut count: impl FnMut(&str) -> u32) -> u32 {
     let mut total = 0;
     for line in

@@ -1,7 +1,7 @@
 //! Checks dependencies against `deny.toml`, the file that `cargo deny` reads, without a network.
 //!
-//! Three rules of it: licences that are allowed, sources that are known, and crates that are banned except
-//! behind the one room that may use them (`wrappers`). Advisories need a network: `cargo deny check` has them.
+//! It checks three of its rules: allowed licences, known sources, and crates that are banned except as a dependency of
+//! the one crate that may use them (`wrappers`). Advisories need a network; `cargo deny check` covers them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,11 +9,11 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::command::{cargo, output, root, say};
 
-/// Checks everything and names every breach.
+/// Checks every rule and prints every violation.
 pub(crate) fn run() -> Result<()> {
     let text = std::fs::read_to_string(root().join("deny.toml")).context("cannot read deny.toml")?;
     let rules = Rules::parse(&text)?;
-    // `cargo metadata` lists what features might bring; `cargo tree` what they do bring.
+    // `cargo metadata` lists what features might pull in; `cargo tree` lists what they do.
     let everything = [
         "tree",
         "--locked",
@@ -31,18 +31,21 @@ pub(crate) fn run() -> Result<()> {
         say(breach);
     }
     if !breaches.is_empty() {
-        bail!("{} breaches of deny.toml", breaches.len());
+        bail!("{} violations of deny.toml", breaches.len());
     }
     let (packages, bans) = (graph.packages.len(), rules.bans.len());
-    say(&format!("walls: {packages} packages, {} licences allowed, {bans} bans kept", rules.licences.len()));
+    say(&format!(
+        "dependency rules: {packages} packages, {} licences allowed, {bans} bans kept",
+        rules.licences.len()
+    ));
     Ok(())
 }
 
-/// What `deny.toml` says.
+/// The rules of `deny.toml`.
 #[derive(Debug, Default)]
 struct Rules {
     licences: BTreeSet<String>,
-    /// Banned crate and the crates that may use it all the same.
+    /// Each banned crate, and the crates that may still use it.
     bans: BTreeMap<String, BTreeSet<String>>,
 }
 
@@ -87,12 +90,12 @@ impl Rules {
     /// Whether an SPDX expression can be satisfied. `/` is the old way to write OR.
     fn is_allowed(&self, licence: &str) -> bool {
         let licence = licence.replace('/', " OR ").replace(['(', ')'], " ");
-        // Brackets only ever hold alternatives in what we depend on; so AND binds what lies between them.
+        // In our dependencies, parentheses contain only alternatives, so the expression can be split at AND.
         licence.split(" AND ").all(|part| part.split(" OR ").any(|name| self.licences.contains(name.trim())))
     }
 }
 
-/// Who uses whom.
+/// The dependency graph.
 struct Graph {
     packages: BTreeMap<String, Package>,
     edges: Vec<(String, String)>,
@@ -106,17 +109,17 @@ struct Package {
 
 #[derive(PartialEq, Eq)]
 enum Source {
-    /// A room of this workspace.
+    /// A crate of this workspace.
     Ours,
     /// A package registry.
     Registry,
-    /// Anything else, such as a git address.
+    /// Any other source, such as a Git URL.
     Elsewhere(String),
 }
 
 impl Graph {
-    /// Reads `cargo tree --prefix depth --format "{p}<tab>{l}"`. A package that was shown before appears without
-    /// what it uses, so every edge is there once or more.
+    /// Parses `cargo tree --prefix depth --format "{p}<tab>{l}"`. A repeated package appears without its dependencies,
+    /// so every edge occurs at least once.
     fn parse(tree: &str) -> Result<Self> {
         let mut packages = BTreeMap::new();
         let mut edges = Vec::new();

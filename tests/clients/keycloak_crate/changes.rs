@@ -1,5 +1,5 @@
-//! What the crate changes beyond the story: each change stands between two looks at what it is about, so that who
-//! stands between the crate and the server sees whether it did anything.
+//! Further writes through the crate. Each is made between two reads of its resource, so that the recording proxy can
+//! see its effect.
 
 mod clients;
 mod people;
@@ -15,7 +15,7 @@ use super::Made;
 /// Calls methods of the crate, each as `change(…) in look(…);`.
 macro_rules! changes {
     ($admin:ident; $($change:ident($($given:expr),*) in $look:ident($($at:expr),*);)*) => {$(
-        // Before it is made and after it is gone there is nothing to look at.
+        // The read fails before a creation and after a deletion.
         let _ = $admin.$look($($at),*).await;
         anyhow::Context::context($admin.$change($($given),*).await, stringify!($change))?;
         let _ = $admin.$look($($at),*).await;
@@ -23,7 +23,7 @@ macro_rules! changes {
 }
 use changes;
 
-/// Every one of them; what the story has made is gone afterwards.
+/// Runs all writes, which end by deleting the entities.
 pub(super) async fn all(admin: &KeycloakAdmin, it: &Made, realm: &Realm<'_>, smtp: &Value) -> Result<()> {
     people::all(admin, it, realm, smtp).await?;
     clients::all(admin, it).await?;

@@ -4,7 +4,7 @@ use keycloak::KeycloakAdmin;
 
 use super::{Found, Made, reads};
 
-/// Every one of them.
+/// Runs all of these reads.
 pub(super) async fn all(admin: &KeycloakAdmin, it: &Made, found: &mut Found) {
     reads! { admin, found;
         realm_client_scopes_with_client_scope_id_get(&it.realm, &it.scope);

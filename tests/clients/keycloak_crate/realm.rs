@@ -4,7 +4,7 @@ use keycloak::KeycloakAdmin;
 
 use super::{Found, Made, reads};
 
-/// Every one of them.
+/// Runs all of these reads.
 pub(super) async fn all(admin: &KeycloakAdmin, it: &Made, found: &mut Found) {
     reads! { admin, found;
         get(None);

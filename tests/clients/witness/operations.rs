@@ -23,7 +23,7 @@ impl Operations {
         Self(named.filter_map(|operation| Operation::read(operation["operationId"].as_str()?)).collect())
     }
 
-    /// The operation that a request is: among those that fit, the one with the most words of its own.
+    /// Finds the operation of a request: among those that match, the one with the most literal segments.
     pub(super) fn find(&self, method: &Method, path: &str) -> Option<&str> {
         let segments: Vec<&str> = path.split('/').collect();
         let fitting = self.0.iter().filter(|operation| operation.method == method.as_str());
@@ -43,7 +43,7 @@ impl Operation {
         })
     }
 
-    /// How many segments are the path's own words; `None` where it is another path.
+    /// Returns the number of literal segments, or `None` if the path does not match.
     fn fits(&self, segments: &[&str]) -> Option<usize> {
         let mut words = 0;
         for (place, own) in self.segments.iter().enumerate() {

@@ -1,9 +1,9 @@
-//! When an operation counts as shown.
+//! Decides which operations count as verified.
 //!
-//! One that reads: its answer said something; an empty list, a zero and `{}` say nothing.
+//! A read counts if its response has content; an empty list, zero and `{}` do not.
 //!
-//! One that writes: a later answer has in it what was sent; or the same question was answered otherwise before and
-//! after it, and nothing else was written in between; or its mail has arrived. What a few make is in their answers alone.
+//! A write counts if a later response contains what was sent, if the same read differs before and after it with no
+//! other write between, or if its email arrived. A few writes have their response as their only result.
 
 use std::collections::BTreeSet;
 
@@ -12,10 +12,10 @@ use serde_json::Value;
 
 use super::{Exchange, operations::Operations};
 
-/// Members that are sent and, for good reason, never told or told as asterisks.
+/// Fields that are sent but never returned, or returned masked.
 const SECRET: [&str; 5] = ["credentials", "value", "temporary", "secret", "clientSecret"];
 
-/// What these make is for the client to take along: nothing can be read later.
+/// Operations whose only result is their response.
 const ANSWERS: [&str; 10] = [
     "POST ~/client-description-converter",
     "POST ~/clients/{client-uuid}/certificates/{attr}/download",
@@ -56,7 +56,7 @@ fn says_something(answer: &Value) -> bool {
     }
 }
 
-/// Whether a later answer has in it what was sent.
+/// Whether a later response contains what was sent.
 fn is_told(write: &Exchange, later: &[Exchange]) -> bool {
     let Some(sent) =
         write.sent.as_ref().filter(|sent| write.method != Method::DELETE && says_something(sent))
@@ -77,7 +77,7 @@ fn holds(answer: &Value, sent: &Value) -> bool {
         }
 }
 
-/// Whether `answer` says all that `sent` says, and perhaps more.
+/// Whether `answer` is a superset of `sent`.
 fn covers(answer: &Value, sent: &Value) -> bool {
     match (answer, sent) {
         (Value::Object(answer), Value::Object(sent)) => {
@@ -94,7 +94,7 @@ fn covers(answer: &Value, sent: &Value) -> bool {
     }
 }
 
-/// Whether a question was answered otherwise after the write at `place` than before, with no other write between.
+/// Whether a read differs before and after the write at `place`, with no other write between.
 fn changes_an_answer(seen: &[Exchange], place: usize) -> bool {
     let is_write = |one: &&Exchange| one.method != Method::GET && one.status.is_success();
     let before = seen[..place].iter().rev().take_while(|one| !is_write(one));

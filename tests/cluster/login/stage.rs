@@ -1,4 +1,4 @@
-//! Where a login takes place: one address that browser and application know, and the node that answers there.
+//! The fixture of the login test: one public URL, and the node that currently serves it.
 
 use std::time::{Duration, Instant};
 
@@ -7,19 +7,19 @@ use keyraft_harness::{Agent, Answer, Front, Nodes, Person, Realm};
 
 use crate::shop::{Reply, Shop};
 
-/// Who cannot tell by then is not well.
+/// The time within which a node must stop answering 503.
 const LONG: Duration = Duration::from_secs(20);
 
-/// When the node is killed.
+/// The moment at which the node is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cut {
-    /// It has answered.
+    /// After its response.
     Answered,
-    /// It has been asked so long ago.
+    /// This long after the request.
     Asked(Duration),
 }
 
-/// What stands where the login takes place.
+/// The nodes, load balancer, realm and client of the login.
 pub(super) struct Stage<'a> {
     pub(super) nodes: &'a mut Nodes,
     pub(super) front: &'a Front,
@@ -28,24 +28,24 @@ pub(super) struct Stage<'a> {
     pub(super) alice: &'a Person,
 }
 
-/// What is known of a request.
+/// Whether a request's outcome is known.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Fate {
     /// It was answered.
     Known,
-    /// Nobody can tell: it was inside a node that died.
+    /// It was in flight on a node that was killed.
     Unknown,
 }
 
 impl Stage<'_> {
-    /// Who answers from now on: the leader.
+    /// Routes requests to the leader.
     pub(super) async fn begin(&self) -> Result<usize> {
         let leader = self.nodes.leader().await?;
         self.lead(leader).await?;
         Ok(leader)
     }
 
-    /// Has a node answer at the address that all know, and waits until connections of before are forgotten.
+    /// Routes the public URL to a node, and waits until old connections are gone.
     async fn lead(&self, node: usize) -> Result<()> {
         self.nodes.lead(self.front, node)?;
         let (began, keyraft) = (Instant::now(), self.realm.keyraft());
@@ -91,7 +91,7 @@ impl Stage<'_> {
         self.nodes.ready(node).await
     }
 
-    /// Sessions of hers, by the word of a node that lives.
+    /// Counts the user's sessions at a live node.
     pub(super) async fn sessions(&self) -> Result<usize> {
         let path = self.realm.path(&format!("/users/{}/sessions", self.alice.id));
         let began = Instant::now();
@@ -108,7 +108,7 @@ impl Stage<'_> {
         Ok(self.shop.request(self.realm.keyraft().url())?.to_string())
     }
 
-    /// Redeems a code, again where a node cannot tell; then it may be used up and nobody has the tokens.
+    /// Redeems a code, retrying on 503. After a retry the code may be consumed without tokens.
     pub(super) async fn redeem(&self, places: [usize; 2], code: &str, fate: Fate) -> Result<Option<Reply>> {
         let (began, mut fate) = (Instant::now(), fate);
         loop {
@@ -142,7 +142,7 @@ impl Stage<'_> {
         Ok(())
     }
 
-    /// She is signed in: the browser gets tokens without being asked for anything, and the session is used everywhere.
+    /// Checks that single sign-on gives tokens without a prompt, and that the session works everywhere.
     pub(super) async fn is_in(&self, browser: &mut Agent, places: [usize; 2]) -> Result<()> {
         let code = code(&opened(browser, &self.request()?).await?).context("she is asked again")?;
         let tokens = self.redeem(places, &code, Fate::Known).await?.context("a fresh code is good")?;
@@ -150,7 +150,7 @@ impl Stage<'_> {
     }
 }
 
-/// Opens an address, again where a node cannot tell.
+/// Opens a URL, retrying on 503.
 pub(super) async fn opened(browser: &mut Agent, url: &str) -> Result<Answer> {
     let began = Instant::now();
     loop {

@@ -1,4 +1,4 @@
-//! `PATCH` of users, clients and realms (RFC 7396). `escalation.rs` and `sweeps.rs` test its permissions.
+//! `PATCH` of users, clients and realms (RFC 7396). `escalation.rs` and `unauthorized.rs` test its permissions.
 
 use anyhow::{Context as _, Result};
 use http::Method;

@@ -1,4 +1,5 @@
-//! What is not built, unknown or unreadable refuses by name. Keycloak behaves differently, so these tests skip it.
+//! Unimplemented, unknown or unreadable policy parts reject the request and are named in the error. Keycloak behaves
+//! differently, so these tests skip it.
 
 use anyhow::Result;
 use http::Method;

@@ -1,4 +1,4 @@
-//! The steps beyond code and password: devices, exchanges, pushed requests, and the ways to end something.
+//! Command counts of the device grant, token exchange, pushed requests, revocation and logout.
 
 use anyhow::Result;
 use keyraft_harness::{Agent, Person};
@@ -141,7 +141,7 @@ async fn a_device_is_let_in_by_the_command_that_signs_its_person_in() -> Result<
     let realm = server.keyraft.realm("steps", json!({})).await?;
     let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
     let tv = device::television(&realm, "600").await?;
-    // The first consent is a change of the user, of which caches are told.
+    // The first consent changes the user, which publishes a cache invalidation.
     for (commands, what) in [(2, "first consent"), (1, "next device")] {
         let (code, typed) = device::begin(&tv, &[]).await?;
 

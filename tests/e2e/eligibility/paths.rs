@@ -29,7 +29,7 @@ enum Cause {
     RealmDisabled,
 }
 
-/// What a path depends on besides the realm.
+/// The dependency of a path besides the realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Needs {
     UserAndClient,
@@ -74,8 +74,8 @@ impl Cause {
     }
 }
 
-/// What the user and the client obtained beforehand. Each browser has its own session, so that a path that ends one
-/// cannot hide a fault in another.
+/// The tokens and sessions obtained beforehand. Each browser has its own session, so that a path that ends one cannot
+/// hide a fault in another.
 struct Held {
     tokens: Reply,
     offline: Reply,

@@ -1,4 +1,4 @@
-//! Nobody borrows the authority of another: not by a claim that names him, nor by taking his second factor away.
+//! A caller cannot act as a more privileged user, by a forged claim or by removing that user's second factor.
 
 use anyhow::{Context as _, Result};
 use http::Method;

@@ -1,4 +1,4 @@
-//! What Mallory tries besides: partial imports, and other servers' people.
+//! Further escalation attempts: partial imports and brokered users.
 
 use http::Method;
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{Scene, WANTED, broker_mapper, id};
 
 impl Scene<'_> {
-    /// Things that come with authority, brought in by a partial import.
+    /// Partial imports of entities that carry permissions.
     pub(super) fn attempts_by_import(gift: &Value) -> Vec<(Method, String, Value)> {
         let of_management = json!({"realm-management": [WANTED]});
         let composites = [json!({"realm": ["wrapper"]}), json!({"client": of_management})];
@@ -32,7 +32,7 @@ impl Scene<'_> {
         imports.into_iter().map(asked).collect()
     }
 
-    /// Other people's places: taken over, or given by whoever another server sends.
+    /// Attempts to take over other accounts, or to grant permissions to brokered users.
     pub(super) fn attempts_from_elsewhere(&self) -> Vec<(Method, String, Value)> {
         let boss = &self.boss;
         let mut tried = vec![
@@ -63,7 +63,7 @@ impl Scene<'_> {
         tried
     }
 
-    /// Changes that she may make, which say something of authority beside it.
+    /// Permitted changes with extra fields that would grant permissions.
     pub(super) fn smuggled(&self) -> Vec<(Method, String, Value)> {
         let settings = [
             json!({"defaultRole": self.wrapper, "_defaultRole": id(&self.wrapper)}),

@@ -1,4 +1,4 @@
-//! No way is forgotten: every write that was judged to give authority is among what Mallory tries.
+//! Checks that Mallory's attempts cover every write that is classified as granting permissions.
 
 use anyhow::Result;
 use keyraft_harness::Realm;
@@ -8,13 +8,13 @@ use serde_json::json;
 use super::Scene;
 use crate::forge::Forge;
 
-/// Every write of the admin API, under headings that say what it can give.
+/// Every write of the admin API, grouped by what it can grant.
 const JUDGED: &str = include_str!("../../../crates/admin/src/routes/judged.txt");
 
-/// What takes a file, and is tried below.
+/// Routes that take a file, which are tested below.
 const UPLOADS: [&str; 2] = ["upload", "upload-certificate"];
 
-/// Whether a request leads to a row, whose path has variables in braces.
+/// Whether a request matches a route whose path has variables in braces.
 fn fits(row: &str, method: &str, path: &str) -> bool {
     let Some((its_method, pattern)) = row.split_once(" ~") else { return false };
     let (pattern, path): (Vec<_>, Vec<_>) = (pattern.split('/').collect(), path.split('/').collect());
@@ -42,7 +42,7 @@ async fn every_write_that_can_give_authority_is_tried() -> Result<()> {
     Ok(())
 }
 
-/// Uploads a key by which the robot would prove itself.
+/// Uploads a key with which the service account's client would authenticate.
 async fn upload(realm: &Realm<'_>, client: &str, how: &str, token: &str, keys: &str) -> Result<u16> {
     let field = |name: &str, value: &str| {
         format!("--end\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n")
@@ -58,7 +58,7 @@ async fn upload(realm: &Realm<'_>, client: &str, how: &str, token: &str, keys: &
 async fn a_robot_gets_no_key_from_somebody_below_it() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     if !keyraft.is_own() {
-        return Ok(()); // the original lets whoever manages clients do it
+        return Ok(()); // Keycloak allows every caller with `manage-clients`
     }
     let scene = Scene::set(&keyraft).await?;
     let keys = json!({ "keys": [Forge::new()?.jwk("mine")] }).to_string();

@@ -1,4 +1,4 @@
-//! What administrators have made of a realm comes back from its backup.
+//! Changes made through the admin API survive backup and restore.
 
 use anyhow::{Context as _, Result};
 use http::Method;
@@ -41,7 +41,7 @@ impl Shop {
         self.keyraft.admin(Method::PUT, &format!("/admin/realms/shop{path}"), body).await.map(drop)
     }
 
-    /// One member of each item of a list.
+    /// Returns one field of each element of a list.
     async fn each(&self, path: &str, member: &str) -> Result<Vec<Value>> {
         let list = self.keyraft.read(&format!("/admin/realms/shop{path}")).await?;
         Ok(list.as_array().context("no list")?.iter().map(|item| item[member].clone()).collect())

@@ -1,4 +1,4 @@
-//! What `import` and `export` make of files and folders.
+//! The handling of files and folders by `import` and `export`.
 
 use std::{fs::Permissions, os::unix::fs::PermissionsExt as _};
 

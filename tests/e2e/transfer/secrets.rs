@@ -1,4 +1,4 @@
-//! Secrets that came with a realm leave it in the operator's export alone.
+//! Imported secrets are revealed only by the operator's export.
 
 use anyhow::Result;
 use http::Method;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::site::Site;
 use crate::starting::{RESCUE, Server};
 
-/// How each secret begins.
+/// The prefix of each secret.
 const MARK: &str = "hush hush";
 
 fn realm() -> Value {

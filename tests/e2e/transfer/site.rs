@@ -1,4 +1,4 @@
-//! An installation that commands and a server take turns at, on the database that this pass of the suite is for.
+//! An installation that commands and a server use in turn, on this test run's database.
 
 use std::path::PathBuf;
 
@@ -45,7 +45,7 @@ impl Site {
         database.chain([("KEYRAFT_MASTER_KEY", KEY)]).chain(more.iter().copied()).collect()
     }
 
-    /// What a command says that must end with `code`; `more` is set in its environment.
+    /// Runs a command that must exit with `code` and returns its output; `more` is added to its environment.
     pub(crate) fn ends(&self, code: i32, line: &str, more: &[(&str, &str)]) -> Result<String> {
         let mut command = binary();
         command.args(line.split(' ')).current_dir(self.folder.path()).envs(self.settings(more));
@@ -54,7 +54,7 @@ impl Site {
         Ok(said)
     }
 
-    /// What a command says that must succeed.
+    /// Runs a command that must succeed and returns its output.
     pub(crate) fn run(&self, line: &str) -> Result<String> {
         self.ends(0, line, &[])
     }
@@ -69,7 +69,7 @@ impl Site {
         Ok(serde_json::from_slice(&std::fs::read(self.path("out.json"))?)?)
     }
 
-    /// All that a thief of the database would have.
+    /// Returns the raw contents of the database.
     pub(crate) fn stored(&self) -> Result<String> {
         let mut all = String::new();
         if let Some((database, _)) = &self.database {
@@ -92,7 +92,7 @@ impl Site {
     }
 }
 
-/// What a realm answers to a name and a password.
+/// Returns a realm's response to a password grant.
 pub(crate) async fn sign_in(server: &Server, realm: &str, name: &str, password: &str) -> Result<u16> {
     let form =
         [("grant_type", "password"), ("client_id", "admin-cli"), ("username", name), ("password", password)];

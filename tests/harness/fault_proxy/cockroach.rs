@@ -16,7 +16,7 @@ pub(super) enum Verdict {
     Refuse(&'static str),
     /// The same, and the connection ends.
     Disconnect(&'static str),
-    /// It waits until the weather changes.
+    /// It waits until the condition changes.
     Hold,
 }
 

@@ -42,7 +42,7 @@ impl Node {
             }
         }
         let patient = [
-            // A leader's word counts for 1.5 s whatever the rest: a few heartbeats may be late.
+            // Leader contact is valid for 1.5 s regardless of these settings, so a few heartbeats may be late.
             ("HEARTBEAT", "250ms"),
             ("ELECTION_MIN", "1500ms"),
             ("ELECTION_MAX", "3s"),
@@ -82,7 +82,7 @@ impl Node {
         Ok(Self { name, command, folder, child: None, url, health, data, runs: false })
     }
 
-    /// Has it look for others in DNS instead of a list.
+    /// Makes the node discover peers by DNS instead of a list.
     pub(super) fn ask(&mut self, dns: &Dns) {
         self.command
             .env_remove("KEYRAFT_CLUSTER_NODES")

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{Sentences, shapes, string};
 use crate::{context::Context, error::Error, reply::Reply};
 
-/// The flow or sub-flow that the path names by its alias.
+/// Returns the flow or sub-flow whose alias is in the path.
 ///
 /// # Errors
 /// 404.
@@ -15,7 +15,7 @@ pub(super) fn by_alias(cx: &Context) -> Result<&Flow, Error> {
     cx.realm.flow_by_alias(cx.parameter("flowAlias")).ok_or_else(|| Error::not_found("Flow not found"))
 }
 
-/// `GET flows`: those that can be bound.
+/// `GET flows`: the top-level flows.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let flows = keyraft_core::flows::top_level(&cx.realm.flows).into_iter();
     Ok(Reply::Json(flows.map(|flow| shapes::flow(&cx.realm, flow)).collect()))
@@ -37,7 +37,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(shapes::flow(&cx.realm, flow)))
 }
 
-/// `PUT flows/{id}`: takes the whole representation.
+/// `PUT flows/{id}`: expects the full representation.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let input: FlowInput = cx.input()?;
     let id = FlowId::from(cx.parameter("id"));
@@ -52,7 +52,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `DELETE flows/{id}`, with everything below it.
+/// `DELETE flows/{id}`, including its executions and sub-flows.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let sentences = Sentences { built_in: "Can't delete built in flow", ..Sentences::default() };
     let done = cx.core.delete_flow(&cx.actor, &cx.realm, &FlowId::from(cx.parameter("id"))).await;
@@ -68,7 +68,7 @@ pub(crate) async fn copy(cx: Context) -> Result<Reply, Error> {
     Ok(cx.created(id.as_str()))
 }
 
-/// `GET flows/{flowAlias}/executions`: every step, those of sub-flows after the sub-flow.
+/// `GET flows/{flowAlias}/executions`: all executions, depth first.
 pub(crate) async fn executions(cx: Context) -> Result<Reply, Error> {
     let steps = keyraft_core::flows::walk(&cx.realm, by_alias(&cx)?);
     let shown: Result<Vec<_>, Error> = steps.iter().map(|step| shapes::info(&cx.realm, step)).collect();

@@ -20,7 +20,7 @@ fn found(cx: &Context) -> Result<&RequiredAction, Error> {
     action.ok_or_else(|| Error::not_found("Failed to find required action"))
 }
 
-/// Where an action is removed or moved, Keycloak ends the sentence.
+/// The 404 for deleting or moving an action, whose message in Keycloak ends with a period.
 fn gone_meanwhile() -> Error {
     Error::not_found("Failed to find required action.")
 }
@@ -42,7 +42,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(json!(found(&cx)?)))
 }
 
-/// `PUT required-actions/{alias}`: takes the whole representation.
+/// `PUT required-actions/{alias}`: expects the full representation.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     cx.core
         .update_required_action(&cx.actor, &cx.realm, cx.parameter("alias"), &cx.input()?)
@@ -87,7 +87,7 @@ pub(crate) async fn register(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// Whether an action has settings.
+/// Whether an action has configuration properties.
 pub(crate) fn is_configurable(action: &RequiredAction) -> bool {
     catalog::action_properties(&action.provider_id).is_some()
 }

@@ -1,4 +1,4 @@
-//! Flows and steps as the API shows them.
+//! Representations of flows and executions.
 
 use keyraft_core::{RealmView, flows::Step, flows::catalog};
 use keyraft_model::{Execution, Flow};
@@ -19,7 +19,7 @@ pub(super) fn flow(realm: &RealmView, flow: &Flow) -> Value {
     shown
 }
 
-/// `AuthenticationExecutionExportRepresentation`: others are named by their aliases.
+/// `AuthenticationExecutionExportRepresentation`, which refers to configurations and sub-flows by alias.
 fn exported(realm: &RealmView, step: &Execution) -> Value {
     let mut shown = Map::new();
     let config = step.config.as_ref().and_then(|id| realm.configs.iter().find(|config| config.id == *id));
@@ -35,7 +35,7 @@ fn exported(realm: &RealmView, step: &Execution) -> Value {
     shown.into()
 }
 
-/// `AuthenticationExecutionRepresentation`: others are named by their ids.
+/// `AuthenticationExecutionRepresentation`, which refers to configurations and flows by id.
 pub(super) fn execution(parent: &Flow, step: &Execution) -> Value {
     let mut shown = Map::new();
     if let Some(config) = &step.config {
@@ -58,11 +58,11 @@ fn basic(step: &Execution, shown: &mut Map<String, Value>) {
     shown.insert("authenticatorFlow".into(), json!(is_flow));
     shown.insert("requirement".into(), json!(step.requirement));
     shown.insert("priority".into(), json!(step.priority));
-    // Keycloak says it twice, once with a typing error that old programs read.
+    // Keycloak sends this field twice, once with a typo that old clients rely on.
     shown.insert("autheticatorFlow".into(), json!(is_flow));
 }
 
-/// How much a flow may need a sub-flow, by the sub-flow's kind.
+/// Returns the requirements that a sub-flow of this type may have.
 fn choices(flow: &Flow) -> &'static [&'static str] {
     match flow.provider_id.as_str() {
         "form-flow" => &["REQUIRED", "DISABLED"],
@@ -75,7 +75,7 @@ fn choices(flow: &Flow) -> &'static [&'static str] {
 /// `AuthenticationExecutionInfoRepresentation`.
 ///
 /// # Errors
-/// 404 for a step of a kind that nobody knows.
+/// 404 for an execution with an unknown provider.
 pub(super) fn info(realm: &RealmView, step: &Step<'_>) -> Result<Value, Error> {
     let execution = step.execution;
     let mut shown = json!({"id": execution.id, "requirement": execution.requirement});

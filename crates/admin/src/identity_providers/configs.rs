@@ -1,4 +1,4 @@
-//! What a provider is configured with, from a document of its own, and from certificates.
+//! Derives an identity provider's configuration from a discovery document or a certificate.
 
 use http::StatusCode;
 use keyraft_core::{
@@ -8,7 +8,7 @@ use keyraft_core::{
 
 use crate::{context::Context, error::Error, form::Form, json as body, key_files, reply::Reply};
 
-/// `POST import-config`: reads a discovery document, from an address or a file.
+/// `POST import-config`: reads a discovery document from a URL or a file.
 pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
     if let Some(form) = Form::of(&cx) {
         let (Some(kind), Some(file)) = (form.text("providerId"), form.get("file")) else {
@@ -46,7 +46,7 @@ fn import_error(error: CoreError) -> Error {
     }
 }
 
-/// `POST upload-certificate`: what a file of keys says.
+/// `POST upload-certificate`: returns the contents of a key file.
 pub(crate) async fn upload_certificate(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(key_files::uploaded(&cx)?.shown().into()))
 }

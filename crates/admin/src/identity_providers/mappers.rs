@@ -33,7 +33,7 @@ fn unknown() -> Error {
     Error::not_found("Model not found")
 }
 
-/// The mapper of the path.
+/// Returns the mapper in the path.
 fn mapper(cx: &Context) -> Result<IdentityProviderMapper, Error> {
     found(cx)?;
     brokers::find_mapper(&cx.realm.realm, cx.parameter("id")).ok_or_else(unknown)
@@ -72,7 +72,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     Ok(cx.created(&id))
 }
 
-/// `PUT …/mappers/{id}`: the whole, with its id.
+/// `PUT …/mappers/{id}`: expects the full representation, including the id.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let id = mapper(&cx)?.id;
     let given = given(&cx)?;

@@ -1,14 +1,14 @@
-//! The classes of request bodies as JSON Schema, for the description that the server gives of itself.
+//! The classes of request bodies as JSON Schema, for the `OpenAPI` document.
 
 use keyraft_core::json::shape::{Shape, classes};
 use serde_json::{Map, Value, json};
 
-/// What says that an object is of a class.
+/// Returns a `$ref` to the schema of a class.
 pub(crate) fn schema(class: &str) -> Value {
     json!({ "$ref": format!("#/components/schemas/{class}") })
 }
 
-/// Every class. An object has no other members: a body with one is refused.
+/// Returns the schemas of all classes. Additional properties are not allowed, because the API rejects them.
 pub(crate) fn schemas() -> Map<String, Value> {
     let mut schemas = Map::new();
     for (class, members) in classes() {

@@ -1,4 +1,4 @@
-//! `organizations/{org-id}/identity-providers`: where the members of an organization sign in.
+//! `organizations/{org-id}/identity-providers`: the identity providers that an organization's members sign in with.
 
 use http::StatusCode;
 use keyraft_core::{brokers, organizations};
@@ -11,12 +11,12 @@ use crate::{context::Context, error::Error, reply::Reply};
 const UNKNOWN: &str = "Identity provider not found with the given alias";
 pub(super) const FOREIGN: &str = "Identity provider not associated with the organization";
 
-/// The text of a body that is one word: with quotes around it or without, as Keycloak takes it.
+/// Reads a body that is a single string, with or without quotes, as Keycloak does.
 pub(super) fn word(body: &[u8]) -> String {
     String::from_utf8_lossy(body).trim().replace('"', "")
 }
 
-/// The organization's provider of the path.
+/// Returns the provider in the path if it belongs to the organization.
 pub(super) fn own(cx: &Context, sentence: &str) -> Result<IdentityProvider, Error> {
     let organization = found(cx)?;
     let broker = brokers::find_by_alias_or_id(&cx.realm.realm, cx.parameter("alias"));
@@ -24,10 +24,10 @@ pub(super) fn own(cx: &Context, sentence: &str) -> Result<IdentityProvider, Erro
     own.ok_or_else(|| Error::Message(StatusCode::NOT_FOUND, sentence.to_owned()))
 }
 
-/// `GET …`: by alias.
+/// `GET …`: sorted by alias.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let organization = found(&cx)?;
-    let own = organizations::brokers_of(&cx.realm, &organization.id);
+    let own = organizations::identity_providers_of(&cx.realm, &organization.id);
     Ok(Reply::Json(own.map(|broker| Value::from(brokers::shown(&broker, false))).collect()))
 }
 

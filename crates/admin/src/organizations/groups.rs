@@ -1,5 +1,5 @@
-//! `organizations/{org-id}/groups`: a tree of its own for the members of an organization. Its roles count inside of the
-//! organization alone: no token of the realm carries them.
+//! `organizations/{org-id}/groups`: an organization's own group tree. Its roles apply only within the organization; the
+//! realm's tokens do not carry them.
 
 use std::collections::HashMap;
 
@@ -23,14 +23,14 @@ fn missing(sentence: &str) -> Error {
     Error::Message(StatusCode::NOT_FOUND, sentence.to_owned())
 }
 
-/// The groups of an organization, by name.
+/// Returns the groups of an organization, sorted by name.
 fn all<'a>(cx: &'a Context, of: &'a Organization) -> Vec<&'a Group> {
     let mut all: Vec<_> = organizations::groups_of(&cx.realm, &of.id).collect();
     all.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     all
 }
 
-/// A group of the organization of the path.
+/// Returns a group of the organization in the path.
 fn named<'a>(cx: &'a Context, id: &str) -> Result<&'a Group, Error> {
     let (organization, id) = (found(cx)?, GroupId::from(id));
     let group = cx.realm.tree_of(&id).find(&id).ok_or_else(|| missing("Group does not exist"))?;
@@ -38,12 +38,12 @@ fn named<'a>(cx: &'a Context, id: &str) -> Result<&'a Group, Error> {
     if is_its { Ok(group) } else { Err(Error::message("Group does not belong to the organization")) }
 }
 
-/// The group of the path.
+/// Returns the group in the path.
 pub(crate) fn group(cx: &Context) -> Result<&Group, Error> {
     named(cx, cx.parameter("group-id"))
 }
 
-/// A list of groups, brief unless the query wants them whole.
+/// Represents a list of groups, brief unless the query requests the full form.
 async fn shown(cx: &Context, groups: Vec<&Group>, may_be_full: bool) -> Result<Reply, Error> {
     let full = may_be_full && cx.query.flag("briefRepresentation") == Some(false);
     let names = if full { client_ids(cx, &groups).await? } else { HashMap::new() };
@@ -53,13 +53,13 @@ async fn shown(cx: &Context, groups: Vec<&Group>, may_be_full: bool) -> Result<R
     Ok(Reply::Json(shown.collect::<Value>()))
 }
 
-/// Whether a group's name is what the query searches for.
+/// Whether a group's name matches the query's `search`.
 fn is_searched(cx: &Context, group: &Group) -> bool {
     let exact = cx.query.flag("exact").unwrap_or(false);
     cx.query.filled("search").is_none_or(|text| is_named(group, text.trim(), exact))
 }
 
-/// `GET …`: those at the top, or at any depth what a search finds.
+/// `GET …`: the top-level groups, or search results at any depth.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let (organization, page) = (found(&cx)?, cx.query.page(None)?);
     let pairs = attributes(cx.query.filled("q").unwrap_or_default());
@@ -77,13 +77,14 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     shown(&cx, page.of(found), true).await
 }
 
-/// `GET organizations/{org-id}/identity-providers/{alias}/groups`: who comes in through it may join each.
+/// `GET organizations/{org-id}/identity-providers/{alias}/groups`: the groups that the provider's users may join, which
+/// is all of them.
 pub(crate) async fn of_broker(cx: Context) -> Result<Reply, Error> {
     brokers::own(&cx, brokers::FOREIGN)?;
     list(cx).await
 }
 
-/// Makes a group in the organization or in another group of it, or moves one that the representation names by its id.
+/// Creates a group below `parent`, or moves an existing one there if the representation has an id.
 async fn make(cx: &Context, parent: &GroupId, taken: &str) -> Result<Option<Group>, Error> {
     let input: GroupInput = cx.input()?;
     let name = input.name.as_deref().filter(|name| !name.trim().is_empty());
@@ -100,7 +101,7 @@ async fn make(cx: &Context, parent: &GroupId, taken: &str) -> Result<Option<Grou
     moved.map(|()| None).map_err(refused)
 }
 
-/// What was made, with its address.
+/// Returns 201 with the created group and its URL, or 204 after a move.
 async fn created(cx: &Context, made: Option<Group>, full: bool) -> Result<Reply, Error> {
     let Some(group) = made else { return Ok(Reply::Nothing) };
     let realm = cx.core.realm(&cx.realm.realm.realm).await?.ok_or_else(Error::no_path)?;
@@ -163,7 +164,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `GET …/{group-id}/children`: always in brief.
+/// `GET …/{group-id}/children`: always the brief form.
 pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
     let (group, page) = (group(&cx)?, cx.query.page(None)?);
     let children = cx.realm.organization_groups.children(Some(&group.id)).into_iter();
@@ -171,7 +172,7 @@ pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
     shown(&cx, page.of(children), false).await
 }
 
-/// `GET …/{group-id}/members`. Who may only query users gets an empty list.
+/// `GET …/{group-id}/members`. A caller who may only query users gets an empty list.
 pub(crate) async fn list_members(cx: Context) -> Result<Reply, Error> {
     let (organization, group, page) = (found(&cx)?, group(&cx)?, cx.query.page(Some(DEFAULT_MAX))?);
     let users = cx.core.list_members(&cx.actor, &cx.realm, &group.id, page.offset(), page.limit()).await?;
@@ -193,7 +194,7 @@ pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `DELETE …/{group-id}/members/{userId}`; leaving a group that he is not in changes nothing.
+/// `DELETE …/{group-id}/members/{userId}`; does nothing if the user is not a member.
 pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
     let (group, record) = member(&cx).await?;
     cx.core.leave_group(&cx.actor, &cx.realm, &record, group).await?;

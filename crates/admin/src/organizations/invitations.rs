@@ -1,7 +1,7 @@
 //! `organizations/{org-id}/invitations`, and the two operations that send them.
 //!
-//! An invitation is kept once its mail is on the way. The specification knows a `client_id` that the original takes no
-//! notice of, and neither does this.
+//! An invitation is stored once its email has been sent. The `client_id` parameter in the specification is ignored, as
+//! in Keycloak.
 
 use http::StatusCode;
 use keyraft_core::{
@@ -23,7 +23,7 @@ use crate::{
     representation::{Members, put, put_some},
 };
 
-/// The invitation of the path: to that organization alone.
+/// Returns the invitation in the path if it belongs to the organization.
 async fn invitation(cx: &Context, organization: &Organization) -> Result<Invitation, Error> {
     let id = InvitationId::from(cx.parameter("id"));
     cx.core.find_invitation(&cx.actor, &cx.realm, &organization.id, &id).await.map_err(refused)
@@ -40,7 +40,7 @@ fn refused(error: CoreError) -> Error {
     }
 }
 
-/// A field of the form that came: scripts send it as a query is written, Keycloak's own client as one with files.
+/// Returns a form field. Scripts send URL-encoded forms; Keycloak's own client sends multipart.
 fn field(cx: &Context, name: &str) -> Option<String> {
     if let Some(form) = Form::of(cx) {
         return form.text(name).map(str::to_owned);
@@ -50,7 +50,7 @@ fn field(cx: &Context, name: &str) -> Option<String> {
     form.get(name).map(str::to_owned)
 }
 
-/// As Keycloak's `OrganizationInvitationRepresentation`, with times in seconds.
+/// Returns Keycloak's `OrganizationInvitationRepresentation`, with times in seconds.
 fn shown(invitation: &Invitation, is_expired: bool) -> Value {
     let mut shown = Members::new();
     put(&mut shown, "id", invitation.id.as_str());
@@ -64,7 +64,7 @@ fn shown(invitation: &Invitation, is_expired: bool) -> Value {
     Value::Object(shown)
 }
 
-/// `GET …`: by id.
+/// `GET …`: sorted by id.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let organization = found(&cx)?;
@@ -94,20 +94,20 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(shown(&invitation, invitation.is_expired(now))))
 }
 
-/// `DELETE …/{id}`: its link is void.
+/// `DELETE …/{id}`: invalidates the invitation's link.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let invitation = invitation(&cx, found(&cx)?).await?;
     cx.core.delete_invitation(&cx.actor, &cx.realm, &invitation).await?;
     Ok(Reply::Nothing)
 }
 
-/// `POST …/{id}/resend`: another one in its place, with a link of its own.
+/// `POST …/{id}/resend`: replaces the invitation with one that has a new link.
 pub(crate) async fn resend(cx: Context) -> Result<Reply, Error> {
     let id = InvitationId::from(cx.parameter("id"));
     reply(cx.core.resend_invitation(&cx.actor, &cx.realm, found(&cx)?, &id, &cx).await)
 }
 
-/// `POST members/invite-user`: whoever has the address, or will have an account with it.
+/// `POST members/invite-user`: invites an email address, whether or not it has an account yet.
 pub(crate) async fn invite(cx: Context) -> Result<Reply, Error> {
     let input = InvitationInput {
         email: field(&cx, "email"),

@@ -13,10 +13,11 @@ use crate::{
     representation::{self, put},
 };
 
-/// How users belong to an organization: they are users for its sake alone, or were made without it and outlive it.
+/// The membership types. A managed user exists only for the organization; an unmanaged one is independent and outlives
+/// it.
 const KINDS: [(&str, bool); 2] = [("MANAGED", true), ("UNMANAGED", false)];
 
-/// The member of the path.
+/// Returns the member in the path.
 pub(super) async fn member(cx: &Context) -> Result<Arc<UserRecord>, Error> {
     let organization = found(cx)?;
     let record = user(cx).await?;
@@ -24,13 +25,14 @@ pub(super) async fn member(cx: &Context) -> Result<Arc<UserRecord>, Error> {
     if is_member { Ok(record) } else { Err(Error::no_path()) }
 }
 
-/// The user of the path.
+/// Returns the user in the path.
 async fn user(cx: &Context) -> Result<Arc<UserRecord>, Error> {
     let id = UserId::from(cx.parameter("member-id"));
     cx.core.user(&cx.realm, &id).await?.ok_or_else(Error::no_path)
 }
 
-/// As Keycloak's `MemberRepresentation`. `totp`: whether he has a one-time code; `None` for the brief form.
+/// Returns Keycloak's `MemberRepresentation`. `totp` is whether the user has an OTP credential, or `None` for the brief
+/// form.
 fn as_member(cx: &Context, user: &User, of: &Organization, totp: Option<bool>) -> Value {
     let mut shown = representation::user(&cx.realm, user, totp);
     let managed = user.membership(&of.id).is_some_and(|membership| membership.managed);
@@ -39,7 +41,8 @@ fn as_member(cx: &Context, user: &User, of: &Organization, totp: Option<bool>) -
     Value::Object(shown)
 }
 
-/// Members as a list; in brief without what their credentials tell. Who may only query users sees none.
+/// Represents a list of members; the brief form omits credential data. A caller who may only query users gets an empty
+/// list.
 pub(super) async fn listed(
     cx: &Context,
     of: &Organization,
@@ -57,7 +60,7 @@ pub(super) async fn listed(
     Ok(Reply::Json(shown.collect()))
 }
 
-/// `GET …`: by user name.
+/// `GET …`: sorted by username.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let organization = found(&cx)?;
@@ -116,13 +119,13 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Nothing)
 }
 
-/// `GET …/{member-id}/organizations`: those of a member.
+/// `GET …/{member-id}/organizations`: a member's organizations.
 pub(crate) async fn of_member(cx: Context) -> Result<Reply, Error> {
     let record = member(&cx).await?;
     Ok(super::listed(&cx, cx.realm.organizations.of_user(&record.user)))
 }
 
-/// `GET organizations/members/{member-id}/organizations`: those of a user.
+/// `GET organizations/members/{member-id}/organizations`: a user's organizations.
 pub(crate) async fn of_user(cx: Context) -> Result<Reply, Error> {
     switched_on(&cx)?;
     let record = user(&cx).await?;

@@ -71,7 +71,7 @@ fn undecodable() -> Error {
     invalid_token("Failed decode token")
 }
 
-/// 401 with a sentence.
+/// 401 with a message.
 pub(super) fn invalid_token(sentence: &str) -> Error {
     Error::Described(StatusCode::UNAUTHORIZED, "invalid_token", sentence.to_owned())
 }

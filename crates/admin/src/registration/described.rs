@@ -1,4 +1,4 @@
-//! A client in the words of OpenID Connect Dynamic Client Registration 1.0 section 2, and RFC 7591 section 2.
+//! Client metadata as defined by OpenID Connect Dynamic Client Registration 1.0 section 2 and RFC 7591 section 2.
 
 use http::StatusCode;
 use keyraft_core::RealmView;
@@ -11,7 +11,7 @@ use crate::{
     json::{self as body, Fault},
 };
 
-/// How a client may prove itself, and what Keycloak calls it.
+/// The client authentication methods and Keycloak's authenticator for each.
 const METHODS: [(&str, &str); 7] = [
     ("client_secret_basic", "client-secret"),
     ("client_secret_post", "client-secret"),
@@ -25,7 +25,7 @@ const METHODS: [(&str, &str); 7] = [
 /// The scope that marks an OpenID Connect request.
 const OPENID: &str = "openid";
 
-/// Attributes that are told where they are set, behind the addresses.
+/// Metadata fields that a response includes after the URLs, if their attribute is set.
 const ANSWERS: [(&str, &str); 6] = [
     ("backchannel_token_delivery_mode", client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE),
     (
@@ -41,7 +41,7 @@ const ANSWERS: [(&str, &str); 6] = [
     ("authorization_encrypted_response_enc", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC),
 ];
 
-/// Refuses what the description says and nobody could mean.
+/// Rejects unknown or contradictory metadata.
 ///
 /// # Errors
 /// 400 `invalid_client_metadata`.
@@ -59,7 +59,7 @@ pub(super) fn check(given: &Rest) -> Result<(), Error> {
         return Err(Fault::Mismatch.into());
     }
     if has("software_statement") {
-        // Whoever signed it would have to be known here (RFC 7591 section 3.2.2).
+        // Verifying a software statement would require a trusted issuer (RFC 7591 section 3.2.2).
         let sentence = "Software statements are not read: send what it says as members".to_owned();
         return Err(Error::Described(StatusCode::BAD_REQUEST, "invalid_software_statement", sentence));
     }
@@ -71,7 +71,7 @@ pub(super) fn check(given: &Rest) -> Result<(), Error> {
     }
 }
 
-/// Adds what a registration takes in another way than a mere translation.
+/// Adds the settings in which a registration differs from a plain conversion of the metadata.
 pub(super) fn complete(given: &Rest, client: &mut Rest) {
     let mut put = |name: &str, value: Value| drop(client.insert(name.to_owned(), value));
     if let Some(name) = body::text(given, "client_name") {
@@ -83,11 +83,11 @@ pub(super) fn complete(given: &Rest, client: &mut Rest) {
             put("standardFlowEnabled", json!(grants.contains(&json!("authorization_code"))));
         }
         (None, None) => put("standardFlowEnabled", json!(true)),
-        // Only the proof that somebody signed in is the standard flow's to give.
+        // The `none` response type, which only confirms a login, is part of the standard flow.
         (_, Some(responses)) if responses.contains(&json!("none")) => put("standardFlowEnabled", json!(true)),
         _ => {}
     }
-    // Whoever names scopes gets these, each when he asks for it, and what every token needs.
+    // Requested scopes become optional scopes; only `basic`, which every token needs, is a default scope.
     if body::text(given, "scope").is_some() {
         put("defaultClientScopes", json!(["basic"]));
     }
@@ -140,7 +140,7 @@ pub(super) fn take_openid(realm: &RealmView, client: &mut Rest) -> bool {
     scopes.len() < count
 }
 
-/// Members that switch something on or off.
+/// The boolean metadata fields and their attributes.
 const SWITCHES: [(&str, &str); 3] = [
     (
         "tls_client_certificate_bound_access_tokens",
@@ -150,18 +150,18 @@ const SWITCHES: [(&str, &str); 3] = [
     ("require_pushed_authorization_requests", client_attribute::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS),
 ];
 
-/// What is told only at certain moments.
+/// The response fields that depend on the operation.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Moment<'a> {
-    /// When the client was made, if it was now: seconds since 1970.
+    /// The creation time in Unix seconds, if this request created the client.
     pub(super) issued_at: Option<i64>,
-    /// Its registration access token.
+    /// The registration access token.
     pub(super) token: Option<&'a str>,
     /// Whether `scope` repeats the request's `openid`. Clients go on to request the scopes that the response lists.
     pub(super) openid: bool,
 }
 
-/// The client as it is told to itself, in Keycloak's order.
+/// Returns a client's metadata for a registration response, in Keycloak's order.
 pub(super) fn client(realm: &RealmView, client: &Client, address: &str, moment: Moment<'_>) -> Rest {
     let mut told = Rest::new();
     let mut put = |name: &str, value: Option<Value>| {
@@ -219,7 +219,7 @@ pub(super) fn client(realm: &RealmView, client: &Client, address: &str, moment: 
     put("registration_client_uri", Some(json!(address)));
     put("registration_access_token", moment.token.map(|token| json!(token)));
     put("backchannel_logout_uri", text(client_attribute::BACKCHANNEL_LOGOUT_URL));
-    // Keycloak says so whatever is set.
+    // Keycloak always returns `false`, regardless of the setting.
     put("backchannel_logout_session_required", Some(json!(false)));
     for (name, attribute) in ANSWERS {
         put(name, text(attribute));

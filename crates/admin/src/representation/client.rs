@@ -29,7 +29,7 @@ pub(crate) fn client_scope(scope: &ClientScope) -> Value {
     shown.into()
 }
 
-/// What stands for a client scope in lists; with its protocol in a realm's.
+/// Returns the short form of a client scope for lists. A realm's lists include the protocol.
 pub(crate) fn scope_reference(scope: &ClientScope, protocol: bool) -> Value {
     let mut shown = Members::new();
     put(&mut shown, "id", scope.id.as_str());
@@ -38,7 +38,7 @@ pub(crate) fn scope_reference(scope: &ClientScope, protocol: bool) -> Value {
     shown.into()
 }
 
-/// A mapper as the mapper endpoints show it: what it does where a switch is not set is shown as if it were.
+/// Returns a mapper as the mapper endpoints show it, with the effective values of unset options filled in.
 pub(crate) fn effective_mapper(mapper: &ProtocolMapper) -> Value {
     let mut shown = mapper.clone();
     let kind = mapper.protocol_mapper.as_str();
@@ -48,7 +48,7 @@ pub(crate) fn effective_mapper(mapper: &ProtocolMapper) -> Value {
     let set = &mapper.config;
     let is_on = |name: &str| set.get(name).is_some_and(|value| value == "true").to_string();
     match kind {
-        // On unless they are switched off, each by itself.
+        // Each option defaults to `true`.
         "oidc-audience-resolve-mapper" | "oidc-allowed-origins-mapper" => {
             for name in [ACCESS, INTROSPECTION] {
                 let is_on = set.get(name).is_none_or(|value| value == "true");
@@ -77,7 +77,7 @@ const INTROSPECTION: &str = "introspection.token.claim";
 const ID: &str = "id.token.claim";
 const USERINFO: &str = "userinfo.token.claim";
 
-/// What a mapper of organizations is taken to say where it says nothing.
+/// The default configuration of the organization membership mapper.
 const ORGANIZATION_DEFAULTS: [(&str, &str); 5] = [
     ("claim.name", "organization"),
     ("jsonType.label", "String"),

@@ -14,7 +14,8 @@ use super::{Members, plain, put, put_some, role};
 /// A realm as Keycloak's `RealmRepresentation`.
 pub(crate) fn realm(view: &RealmView) -> Value {
     let mut realm = Realm::clone(&view.realm);
-    // Who may view the settings must not learn what signs in elsewhere, nor what takes another right to see.
+    // Permission to view the settings must not reveal credentials for other systems, or data that needs another
+    // permission.
     realm.rest.retain(|name, _| !APART.contains(&name.as_str()));
     realm.visit_secrets(&mut |_, text| MASKED.clone_into(text));
     let mut shown = plain(&realm);
@@ -34,10 +35,10 @@ pub(crate) fn realm(view: &RealmView) -> Value {
     in_order(shown).into()
 }
 
-/// Members that are kept with a realm, and that Keycloak shows to nobody here.
+/// Fields that are stored with the realm but that Keycloak omits from its representation.
 const APART: [&str; 3] = [IdentityProvider::LIST, IdentityProviderMapper::LIST, Realm::FEDERATED_USERS];
 
-/// What `briefRepresentation` shows of a realm.
+/// Returns a realm's `briefRepresentation`.
 pub(crate) fn realm_brief(realm: &RealmSummary) -> Value {
     let mut shown = Members::new();
     put(&mut shown, "id", realm.id.as_str());
@@ -48,7 +49,7 @@ pub(crate) fn realm_brief(realm: &RealmSummary) -> Value {
     shown.into()
 }
 
-/// What an administrator sees of his realm who may not view its settings.
+/// Returns the fields of a realm that are visible to an administrator who may not view its settings.
 pub(crate) fn realm_outline(realm: &Realm, by: &Actor) -> Value {
     let mut shown = Members::new();
     put(&mut shown, "realm", realm.realm.as_str());
@@ -63,7 +64,7 @@ pub(crate) fn realm_outline(realm: &Realm, by: &Actor) -> Value {
     shown.into()
 }
 
-/// The places of members that `rest` keeps, each before the member that follows it in Keycloak's order.
+/// Extra fields, each with the field that follows it in Keycloak's order.
 const BEFORE: [(&str, &str); 5] = [
     ("defaultRole", "otpPolicyType"),
     ("defaultGroups", "otpPolicyType"),
@@ -72,7 +73,7 @@ const BEFORE: [(&str, &str); 5] = [
     ("otpSupportedApplications", "browserSecurityHeaders"),
 ];
 
-/// Brings a few members to where Keycloak has them; the others of `rest` stay behind.
+/// Moves a few extra fields to their positions in Keycloak's order; the others stay at the end.
 fn in_order(mut shown: Members) -> Members {
     let mut moved: Vec<(&str, String, Value)> = Vec::new();
     for (name, before) in BEFORE {

@@ -11,8 +11,10 @@ use serde_json::{Value, json};
 
 use super::{Members, put, put_some};
 
-/// A user as Keycloak's `UserRepresentation`, without `access`. `totp`: whether he has a one-time code; `None`
-/// for the brief form. `enabled` is also false while the user's organization or federation provider is disabled.
+/// Returns Keycloak's `UserRepresentation`, without `access`.
+///
+/// `totp` is whether the user has an OTP credential, or `None` for the brief form. `enabled` is also false while the
+/// user's organization or federation provider is disabled.
 pub(crate) fn user(realm: &RealmView, user: &User, totp: Option<bool>) -> Members {
     let profile = realm.profile();
     let mut shown = Members::new();
@@ -39,7 +41,7 @@ pub(crate) fn user(realm: &RealmView, user: &User, totp: Option<bool>) -> Member
     shown
 }
 
-/// What the caller may do with a user.
+/// Returns the `access` field: the caller's permissions on a user.
 pub(crate) fn access(by: &Actor) -> Value {
     let manage = by.has(Permission::ManageUsers);
     json!({
@@ -52,7 +54,7 @@ pub(crate) fn access(by: &Actor) -> Value {
     })
 }
 
-/// A credential as Keycloak's `CredentialRepresentation`: how to check it, never what it is.
+/// Returns Keycloak's `CredentialRepresentation`, with the credential's metadata but never its secret.
 pub(crate) fn credential(credential: &Credential) -> Members {
     let mut shown = Members::new();
     put(&mut shown, "id", credential.id.as_str());

@@ -35,7 +35,7 @@ routes! {
     GET "~/clients/{client-uuid}/authz/resource-server/scope/{scope-id}/permissions" Anyone => unbuilt::authorization;
     GET "~/clients/{client-uuid}/authz/resource-server/scope/{scope-id}/resources" Anyone => unbuilt::authorization;
     GET "~/clients/{client-uuid}/authz/resource-server/settings" Anyone => unbuilt::authorization;
-    // Not in the published description, and what clients call: kinds of policies and permissions, each by its id.
+    // Not in the published specification, but used by clients: policies and permissions by type and id.
     GET "~/clients/{client-uuid}/authz/resource-server/permission/{type}" Anyone => unbuilt::authorization;
     POST "~/clients/{client-uuid}/authz/resource-server/permission/{type}" Anyone => unbuilt::authorization;
     DELETE "~/clients/{client-uuid}/authz/resource-server/permission/{type}" Anyone => unbuilt::authorization;

@@ -1,4 +1,4 @@
-//! Operations on clients and what is theirs.
+//! Operations on clients and their sub-resources.
 
 use super::{Route, routes};
 use crate::{

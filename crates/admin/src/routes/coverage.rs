@@ -1,7 +1,7 @@
 //! Counts the implemented operations of Keycloak's admin API and checks the counts in `docs/compatibility.md`.
 //!
-//! An operation counts when one of Keycloak's stock clients read back what it had written: which ones did, the tests in
-//! `tests/clients` find out by watching the clients, and keep in the lists that are read here.
+//! An operation counts as verified when one of Keycloak's client libraries has read back what it wrote. The tests in
+//! `tests/clients` observe the libraries and maintain the lists that are read here.
 
 #![expect(
     clippy::disallowed_methods,
@@ -16,29 +16,29 @@ use super::{Match, find, specification};
 const BEGIN: &str = "<!-- operations: KEYRAFT_README=write cargo test -p keyraft-admin coverage -->\n";
 const END: &str = "\n<!-- /operations -->";
 
-/// What the clients have shown to work, one operation a line.
+/// The operations that each client library has verified, one per line.
 const SHOWN: [&str; 3] = [
     include_str!("../../../../tests/clients/keycloak_crate/shown.txt"),
     include_str!("../../../../tests/clients/node/shown.txt"),
     include_str!("../../../../tests/clients/python/shown.txt"),
 ];
 
-/// Operations that are there and that none of those clients can show to work.
+/// The implemented operations that none of those libraries can verify.
 const SILENT: [&str; 8] = [
-    // No client sends what it reads.
+    // No library sends the body that it expects.
     "POST ~/client-description-converter",
-    // They have nothing to say, here and in a Keycloak with the features that it comes with.
+    // These return no data, here and in Keycloak with its default features.
     "GET ~/clients/{client-uuid}/client-secret/rotated",
     "GET ~/identity-provider/instances/{alias}/export",
     "GET ~/identity-provider/instances/{alias}/reload-keys",
     "GET ~/users/{user-id}/configured-user-storage-credential-types",
     "PUT ~/users/{user-id}/disable-credential-types",
-    // The description is of a later release than the one that is followed: both answer 405.
+    // The specification is from a later Keycloak release than the one followed here; both servers return 405.
     "PUT ~/organizations/{org-id}/identity-providers/{alias}",
     "PUT ~/organizations/{org-id}/members/{member-id}/membership-type",
 ];
 
-/// Operations by what is known of them.
+/// The number of operations in each category.
 #[derive(Default)]
 struct Count {
     shown: usize,
@@ -61,12 +61,12 @@ fn count() -> Count {
             (true, true, false) => count.shown += 1,
             (true, false, true) => count.silent += 1,
             (true, false, false) => panic!("no client has read back what {name} did"),
-            (true, true, true) => panic!("{name} is shown to work: it is not silent"),
+            (true, true, true) => panic!("{name} is verified but listed as unverifiable"),
             (false, false, false) => {
                 println!("not built: {name}");
                 count.unbuilt += 1;
             }
-            (false, ..) => panic!("{name} is on a list, and not built"),
+            (false, ..) => panic!("{name} is listed but not implemented"),
         }
     }
     count

@@ -1,4 +1,4 @@
-//! Operations on what only Keycloak's console asks for, directories and workflows.
+//! Operations for Keycloak's admin console, user storage and workflows.
 
 use super::{Route, routes};
 use crate::{ui_ext, user_storage};

@@ -1,39 +1,39 @@
-//! The operations of Keycloak's published description of its admin API, as facts beside the table of what is here.
+//! The operations in Keycloak's published admin API specification, for comparison with the route table.
 
 use super::Route;
 
 const TEXT: &str = include_str!("specification.txt");
 
-/// What the body of an operation is.
+/// The request body of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Body {
-    /// None is read.
+    /// No body.
     None,
-    /// A JSON object of that class; without one, of any members.
+    /// A JSON object of this class, or any object if the class is empty.
     Object(&'static str),
     /// A JSON array of such objects.
     List(&'static str),
-    /// Text, or one word of JSON.
+    /// Text, or a single JSON string.
     Text,
     /// A form with files (`multipart/form-data`).
     Form,
 }
 
-/// One operation.
+/// An operation in the specification.
 #[derive(Debug)]
 pub(crate) struct Described {
     /// `GET`, `POST`, `PUT` or `DELETE`.
     pub(crate) method: &'static str,
-    /// The path, as a row of the table has it.
+    /// The path, in the notation of the route table.
     pub(crate) path: &'static str,
-    /// Parameters of the query: name and type.
+    /// The query parameters, as name and type.
     pub(crate) query: Vec<(&'static str, &'static str)>,
-    /// What comes along.
+    /// The request body.
     pub(crate) body: Body,
 }
 
 impl Described {
-    /// Whether a row of the table is this operation, whatever its variables are called.
+    /// Whether a route is this operation, ignoring the names of path parameters.
     pub(crate) fn is(&self, route: &Route) -> bool {
         self.method == route.method && bare(self.path).eq(bare(route.path))
     }
@@ -58,12 +58,12 @@ impl Described {
     }
 }
 
-/// The segments of a path, variables without their names.
+/// Returns the segments of a path, with parameter names removed.
 fn bare(path: &'static str) -> impl Iterator<Item = &'static str> {
     path.split('/').map(|segment| if segment.starts_with('{') { "{}" } else { segment })
 }
 
-/// All of them.
+/// Returns all operations.
 pub(crate) fn all() -> impl Iterator<Item = Described> {
     TEXT.lines().filter(|line| !line.starts_with('#')).filter_map(Described::read)
 }

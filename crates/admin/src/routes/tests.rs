@@ -1,4 +1,4 @@
-//! The table as a whole: no row twice, Keycloak's answers where none fits, and who may.
+//! Tests of the route table: no duplicates, Keycloak's responses to unmatched requests, and permissions.
 
 use keyraft_core::actor::{AdminRole, AdminRoles};
 
@@ -53,7 +53,7 @@ fn each_admin_role_may_do_what_it_may_on_the_original() {
     for line in include_str!("matrix.txt").lines().filter(|line| !line.starts_with('#')) {
         let (request, allowed) = line.split_once(" = ").expect("a line of the matrix");
         let (method, text) = request.split_once(' ').expect("method and path");
-        // What the realm list and the server's facts show is decided by the operation itself.
+        // The realm list and server info check permissions in their handlers.
         let permission =
             if text.starts_with("/admin/") { Permission::AnyAdmin } else { row(method, text).permission };
         for role in AdminRole::ALL {
@@ -90,7 +90,7 @@ fn what_takes_two_admin_roles_takes_both() {
     }
 }
 
-/// What the holder of one role holds in a fresh realm, composites resolved.
+/// Returns the effective roles of a user with one admin role in a new realm.
 fn held(role: AdminRole) -> AdminRoles {
     use AdminRole as R;
     match role {
@@ -102,7 +102,7 @@ fn held(role: AdminRole) -> AdminRoles {
     }
 }
 
-/// Every write, judged by what it can give: `= heading`, then `METHOD path`.
+/// Every write, classified by the permissions that it can grant: `= heading`, then `METHOD path`.
 const JUDGED: &str = include_str!("judged.txt");
 
 #[test]
@@ -112,7 +112,7 @@ fn every_write_was_judged_by_what_it_can_give() {
     for line in JUDGED.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         match line.strip_prefix("= ") {
             Some(next) => heading = next,
-            None => assert_eq!(judged.insert(line, heading), None, "{line} stands there twice"),
+            None => assert_eq!(judged.insert(line, heading), None, "{line} is listed twice"),
         }
     }
     let is_write =
@@ -122,7 +122,7 @@ fn every_write_was_judged_by_what_it_can_give() {
         match judged.remove(row.as_str()) {
             Some("manage-realm") => assert_eq!(route.permission, Permission::ManageRealm, "{row}"),
             Some("gives" | "gives nothing") => {}
-            other => panic!("{row} was not judged: {other:?}"),
+            other => panic!("{row} is not classified: {other:?}"),
         }
     }
     assert!(judged.is_empty(), "no such writes: {judged:#?}");

@@ -1,4 +1,4 @@
-//! Operations on users and what is theirs.
+//! Operations on users and their sub-resources.
 
 use super::{Route, routes};
 use crate::{

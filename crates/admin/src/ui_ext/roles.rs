@@ -1,4 +1,4 @@
-//! Roles of clients that something could be given, or has.
+//! The available and effective client roles of a user, group, client, client scope or role.
 
 use keyraft_core::{RolesOf, authz};
 use keyraft_model::{ClientUuid, GroupId, Role, RoleId, ScopeId, UserId};
@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json as body, reply::Reply, role_mappings::by_container};
 
-/// How many rows a page has where no number is asked for.
+/// The default page size.
 const PAGE: usize = 10;
 
-/// What has roles.
+/// An entity that roles are mapped to.
 enum Holder {
     User(UserId),
     Group(GroupId),
@@ -18,7 +18,7 @@ enum Holder {
     Role(RoleId),
 }
 
-/// What has roles, those that it was given, and those that follow.
+/// A holder with its direct and effective roles.
 struct Held {
     holder: Holder,
     given: Vec<RoleId>,
@@ -51,7 +51,7 @@ async fn held(cx: &Context) -> Result<Held, Error> {
             let scope = cx.scope_named("id", "Could not find client scope")?;
             (Holder::Scope(scope.id.clone()), scope.scope_mappings.clone())
         }
-        // Whatever the role, Keycloak tells of the one that everybody holds.
+        // For any role, Keycloak reports the realm's default role.
         "roles" => (Holder::Role(RoleId::from(id)), vec![cx.realm.realm.default_role.clone()]),
         _ => return Err(Error::no_path()),
     };
@@ -59,7 +59,7 @@ async fn held(cx: &Context) -> Result<Held, Error> {
     Ok(Held { holder, given, effective })
 }
 
-/// Rows of client roles, by client and name.
+/// Returns rows of client roles, sorted by client and name.
 async fn rows(cx: &Context, roles: Vec<&Role>) -> Result<Vec<Value>, Error> {
     let clients: Vec<_> = roles.iter().filter_map(|role| role.client.clone()).collect();
     let names = cx.core.client_ids(&cx.realm, clients).await?;
@@ -102,7 +102,7 @@ pub(crate) async fn effective(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(rows(&cx, of_clients).await?.into()))
 }
 
-/// `GET role-mappings/{kind}/{id}`: what a role includes; Keycloak has it for roles alone.
+/// `GET role-mappings/{kind}/{id}`: a role's composites. Keycloak supports this only for roles.
 pub(crate) async fn mappings(cx: Context) -> Result<Reply, Error> {
     if cx.parameter("kind") != "roles" {
         return Err(Error::no_path());
@@ -112,7 +112,7 @@ pub(crate) async fn mappings(cx: Context) -> Result<Reply, Error> {
     by_container(&cx, &role.composites.clone()).await
 }
 
-/// `POST role-mapping-delete/{type}/{id}`: takes roles away, those of clients and of the realm alike.
+/// `POST role-mapping-delete/{type}/{id}`: removes both client and realm roles.
 pub(crate) async fn delete(mut cx: Context) -> Result<Reply, Error> {
     let kind = cx.parameter("type").to_owned();
     if !matches!(kind.as_str(), "users" | "groups" | "clients" | "clientScopes" | "roles") {

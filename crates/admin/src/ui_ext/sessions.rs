@@ -50,7 +50,7 @@ async fn shown(cx: &Context, client: Option<&ClientUuid>) -> Result<Reply, Error
     Ok(Reply::Json(page.of(rows).into()))
 }
 
-/// A session, if its user's name or address fits.
+/// Returns the row of a session if its username, IP address or id matches the search.
 async fn row(
     cx: &Context,
     session: &Arc<UserSession>,

@@ -20,26 +20,26 @@ use crate::{
     table::count,
 };
 
-/// A server for real refuses a password that is short.
+/// The admin credentials. Production mode rejects a short password.
 const ADMIN: (&str, &str) = ("admin", "not-short-at-all-for-a-benchmark");
-/// What all three are called in public.
+/// The public URL that the three servers share.
 const PUBLIC: &str = "http://localhost:8080";
-/// Servers that take longer to start have failed.
+/// The time allowed for the servers to start.
 const PATIENCE: Duration = Duration::from_mins(2);
-/// Requests in flight at the three together.
+/// Requests in flight across the three servers.
 const CONNECTIONS: usize = 48;
 
-/// What came out.
+/// The measured refresh rates.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Front {
-    /// A refresh is a read there.
+    /// Without refresh token rotation: a refresh is a read.
     kept: Measured,
-    /// A refresh is a command there.
+    /// With refresh token rotation: a refresh is a Raft command.
     rotated: Measured,
 }
 
 impl Front {
-    /// Names and numbers, for tables.
+    /// Returns names and measurements as table rows.
     pub(crate) fn rows(&self) -> [(&'static str, Measured); 2] {
         [
             ("refreshes/s over HTTP on three servers, ES256, two signatures each", self.kept),
@@ -48,10 +48,10 @@ impl Front {
     }
 }
 
-/// Starts three servers and refreshes at all of them.
+/// Starts three servers and refreshes tokens on all of them.
 ///
 /// # Errors
-/// They do not start, or a refresh fails.
+/// Fails if a server does not start or a refresh fails.
 pub(crate) async fn measure(
     binary: &Path,
     database: &str,
@@ -78,11 +78,11 @@ pub(crate) async fn measure(
         say(&format!("{name}: {} refreshes/s on three servers", count(measured.per_second)));
         came.push(measured);
     }
-    let [kept, rotated] = came[..] else { bail!("two realms were measured") };
+    let [kept, rotated] = came[..] else { bail!("expected measurements of two realms") };
     Ok(Front { kept, rotated })
 }
 
-/// Each with its address.
+/// The server processes, each with its URL.
 struct Servers {
     nodes: Vec<(Child, String)>,
     folder: PathBuf,
@@ -134,10 +134,10 @@ impl Servers {
         for (node, url) in &mut self.nodes {
             while let Err(error) = setup::admin_token(&mut Http::default(), url, ADMIN).await {
                 if let Some(status) = node.try_wait()? {
-                    bail!("a server ended: {status}; see {}", self.folder.display());
+                    bail!("a server exited: {status}; see {}", self.folder.display());
                 }
                 if began.elapsed() > PATIENCE {
-                    return Err(error.context("a server does not answer"));
+                    return Err(error.context("a server does not respond"));
                 }
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }

@@ -1,4 +1,4 @@
-//! Three processes that are a group, started by the benchmark and ended with it.
+//! Starts and stops the three processes of a Raft group.
 
 use std::{
     net::TcpListener,
@@ -18,35 +18,35 @@ use tokio::{
 use super::replica::Burst;
 use crate::process;
 
-/// What takes longer has failed.
+/// The time allowed for any response of a node.
 const PATIENCE: Duration = Duration::from_mins(2);
-/// How long after some work memory is looked at: what was freed is given back within some ten seconds.
+/// The delay before memory is measured: freed memory is returned to the system within about ten seconds.
 const SETTLED: Duration = Duration::from_secs(25);
-/// How many nodes there are.
+/// The number of nodes.
 const COUNT: usize = 3;
 
-/// What is started as a node: with its id, folder and ports, and whether it is to keep files there, behind `words`.
+/// The program that runs a node. Its arguments are `arguments`, then the node's id, folder, ports and storage mode.
 #[derive(Clone, Debug)]
 pub(crate) struct Program {
     pub(crate) name: String,
     pub(crate) binary: PathBuf,
     pub(crate) words: Vec<String>,
-    /// How it can keep its log.
+    /// The kinds of log storage that it supports.
     pub(crate) kept: &'static [Kept],
 }
 
-/// Where logs are kept.
+/// The storage of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kept {
-    /// In files on a disk that is synced before anything is acknowledged.
+    /// Files on a disk, synced before a write is acknowledged.
     Disk,
-    /// In the same files, in a folder that is memory.
+    /// The same files, on tmpfs.
     Memory,
-    /// In no file: gone with its process. Not every log can do that.
+    /// Process memory only, without files. Not every log supports this.
     Process,
 }
 
-/// The three.
+/// A group of three nodes.
 pub(crate) struct Group {
     program: Program,
     kept: Kept,
@@ -59,12 +59,12 @@ struct Node {
     process: Child,
     asks: ChildStdin,
     answers: Lines<BufReader<ChildStdout>>,
-    /// Answers that it has not given yet.
+    /// The number of responses that are still outstanding.
     owed: usize,
 }
 
 impl Group {
-    /// Starts them in empty folders and waits until each has had something acknowledged.
+    /// Starts the nodes in empty folders and waits until each has had a write acknowledged.
     pub(crate) async fn start(program: &Program, kept: Kept, folder: &Path) -> Result<Self> {
         let held: Vec<_> =
             (0..2 * COUNT).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
@@ -99,11 +99,15 @@ impl Group {
             .kill_on_drop(true)
             .spawn()
             .with_context(|| format!("cannot start {}", self.program.binary.display()))?;
-        let (asks, answers) = process.stdin.take().zip(process.stdout.take()).context("it has no pipes")?;
+        let (asks, answers) = process
+            .stdin
+            .take()
+            .zip(process.stdout.take())
+            .context("the node has no stdin or stdout pipe")?;
         Ok(Node { process, asks, answers: BufReader::new(answers).lines(), owed: 0 })
     }
 
-    /// Who leads; waits until somebody does.
+    /// Waits for a leader and returns its index.
     pub(crate) async fn leader(&mut self) -> Result<usize> {
         let began = Instant::now();
         while began.elapsed() < PATIENCE {
@@ -114,11 +118,11 @@ impl Group {
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        bail!("{}: nobody leads", self.program.name)
+        bail!("{}: no leader was elected", self.program.name)
     }
 
-    /// Has the leader take what so many writers write, at most `rate` a second if it is not 0, and says what processor time
-    /// all nodes spent, in seconds.
+    /// Runs `writers` concurrent writers at the leader, limited to `rate` writes per second unless it is 0. Also
+    /// returns the CPU time of all nodes, in seconds.
     pub(crate) async fn burst(&mut self, writers: usize, span: Duration, rate: u32) -> Result<(Burst, f64)> {
         let leader = self.leader().await?;
         let before = self.cpu_seconds()?;
@@ -130,8 +134,8 @@ impl Group {
         self.nodes.iter().map(|node| process::cpu_seconds(node.id()?)).sum()
     }
 
-    /// Kills the leader; how long it took until a command was acknowledged at either of the others. Then it is started
-    /// again, and takes part.
+    /// Kills the leader and returns the time until either other node acknowledged a command. Then restarts the killed
+    /// node, which rejoins the group.
     pub(crate) async fn lose_leader(&mut self) -> Result<Duration> {
         let leader = self.leader().await?;
         let mut lost = self.nodes.remove(leader);
@@ -151,11 +155,12 @@ impl Group {
         Ok(took)
     }
 
-    /// Starts sessions; bytes for each of them as the log accounts for them, and as they grow the leader's memory.
+    /// Creates sessions and returns the bytes per session, as the log accounts for them and as growth of the leader's
+    /// resident memory.
     pub(crate) async fn fill(&mut self, sessions: usize) -> Result<Option<(f64, f64)>> {
         let leader = self.leader().await?;
         let node = &mut self.nodes[leader];
-        // What is there once, buffers and the end of the log, is there then.
+        // A first batch pays the one-time costs: buffers and the tail of the log.
         if node.ask(&format!("fill {sessions}")).await? == "-" {
             return Ok(None);
         }
@@ -167,7 +172,7 @@ impl Group {
         Ok(Some((accounted / sessions as f64, resident / sessions as f64)))
     }
 
-    /// Ends them and takes away what they kept.
+    /// Kills the nodes and deletes their files.
     pub(crate) async fn end(mut self) -> Result<()> {
         for node in &mut self.nodes {
             node.process.kill().await?;
@@ -178,7 +183,7 @@ impl Group {
 
 impl Node {
     fn id(&self) -> Result<u32> {
-        self.process.id().context("it has ended")
+        self.process.id().context("the node has exited")
     }
 
     async fn say(&mut self, line: &str) -> Result<()> {
@@ -187,12 +192,13 @@ impl Node {
     }
 
     async fn hear(&mut self) -> Result<String> {
-        let line = timeout(PATIENCE, self.answers.next_line()).await.context("it does not answer")??;
+        let line =
+            timeout(PATIENCE, self.answers.next_line()).await.context("the node does not respond")??;
         self.owed -= 1;
-        line.context("it has ended; see its log")
+        line.context("the node has exited; see its log")
     }
 
-    /// Asks, and passes over what was owed before.
+    /// Sends a command and returns its response, skipping outstanding responses to earlier commands.
     async fn ask(&mut self, line: &str) -> Result<String> {
         self.say(line).await?;
         loop {

@@ -1,4 +1,4 @@
-//! Keyraft's log as a node of the measurement: three of them are a group, over TLS, each with syncs of its own.
+//! Runs Keyraft's Raft log as one benchmark node. Three form a group over TLS, and each syncs its own files.
 
 use std::{
     collections::BTreeMap,
@@ -22,31 +22,31 @@ use tokio::{runtime::Handle, sync::OnceCell, task::JoinSet};
 
 use super::replica::{self, Replica, VALUE, WRITERS};
 
-/// How many start sessions at the same time.
+/// The number of tasks that create sessions concurrently.
 const FILLERS: usize = 64;
 
-/// Which node to be. What every program takes that is measured like this.
+/// The arguments of a node, the same for every benchmarked program.
 #[derive(Args, Debug)]
 pub(crate) struct Place {
-    /// 1, 2 or 3.
+    /// Node id: 1, 2 or 3.
     id: u64,
-    /// Where to keep the log.
+    /// Directory for the log.
     folder: PathBuf,
-    /// Two of each node on 127.0.0.1, with commas between; the first of them is for the others.
+    /// Comma-separated ports on 127.0.0.1, two per node; the first of each pair is for peer traffic.
     ports: String,
-    /// `files`: this log has no other form.
+    /// Storage mode; only `files` is supported.
     #[arg(id = "kept")]
     _kept: String,
 }
 
-/// Takes part until nobody tells it anything any more. The log runs on a thread of its own, as a server's does.
+/// Runs the node until its standard input is closed. The log runs on its own thread, as in a server.
 pub(crate) async fn serve(place: Place, runtime: Handle) -> Result<()> {
     let ports: Vec<&str> = place.ports.split(',').collect();
     let members: BTreeMap<u64, Member> = (1..)
         .zip(ports.chunks(2))
         .map(|(id, ports)| (id, Member::new(format!("node-{id}"), format!("127.0.0.1:{}", ports[0]))))
         .collect();
-    let Member { name, addr } = members.get(&place.id).context("a node has ports of its own")?.clone();
+    let Member { name, addr } = members.get(&place.id).context("no ports were given for this node")?.clone();
     let mut settings = Settings::new(place.folder);
     settings.group = Group::Network(Box::new(NetworkSettings {
         cluster: "bench".to_owned(),
@@ -80,7 +80,7 @@ impl Log {
 
 impl Replica for Log {
     async fn leads(&self) -> bool {
-        self.cluster.metrics().is_leader && self.cluster.is_informed()
+        self.cluster.metrics().is_leader && self.cluster.has_recent_leader_contact()
     }
 
     async fn write(&self, writer: usize) -> Result<()> {

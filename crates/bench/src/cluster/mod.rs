@@ -1,7 +1,8 @@
-//! `bench cluster`: what three nodes do together, beside what other replicated logs do in the same run.
+//! `bench cluster`: measures a three-node cluster and compares it with other replicated logs in the same run.
 //!
-//! Three processes on this machine, TLS between them. Writers are at the leader, each waits for its write before it
-//! writes again. First the logs alone, their files on disk and in memory; then leaders are killed; then whole servers.
+//! The nodes are three processes on this machine, connected by TLS. Writers run at the leader, each with one write in
+//! flight. The benchmark measures the logs alone (files on disk and in memory), then leader failover, then complete
+//! servers.
 
 pub(crate) mod log;
 
@@ -26,50 +27,50 @@ use self::{
 };
 use crate::{process, say};
 
-/// Writers at once.
+/// The numbers of concurrent writers.
 const WRITERS: [usize; 3] = [1, 64, 512];
-/// Commands a second that 64 writers are held to, to see how long one takes where there is no queue.
+/// The rate limit for 64 writers, in commands per second, used to measure latency without queueing.
 const STEADY: u32 = 21_000;
 
-/// What is measured.
+/// Options of `bench cluster`.
 #[derive(Args, Debug)]
 pub(crate) struct Options {
-    /// Keyraft's binary, for what needs whole servers.
+    /// Keyraft's binary, for the measurements that need complete servers.
     #[arg(long, requires = "database")]
     server: Option<PathBuf>,
-    /// Their database: `postgres://…`, empty.
+    /// URL of an empty database for those servers: `postgres://…`.
     #[arg(long)]
     database: Option<String>,
-    /// `NAME=PROGRAM`: another log, by a program that takes part as `bench node` does.
+    /// `NAME=PROGRAM`: another log to compare, run by a program with the interface of `bench node`.
     #[arg(long = "peer")]
     peers: Vec<String>,
-    /// Seconds of a round.
+    /// Seconds per round.
     #[arg(long, default_value_t = 3.0)]
     seconds: f64,
-    /// Rounds of each number of writers; the best counts.
+    /// Rounds per number of writers; the best counts.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// How often a leader is killed.
+    /// Number of times that the leader is killed.
     #[arg(long, default_value_t = 100)]
     kills: usize,
-    /// The same for other logs, which take longer.
+    /// Number of leader kills for other logs, whose failover takes longer.
     #[arg(long, default_value_t = 10)]
     kills_of_peers: usize,
-    /// Sessions that are started to see what one takes.
+    /// Number of sessions created to measure memory per session.
     #[arg(long, default_value_t = 50_000)]
     sessions: usize,
-    /// Where logs are kept on disk; where none is named, in the folder for temporary files.
+    /// Directory for logs on disk (default: the temporary directory).
     #[arg(long)]
     folder: Option<PathBuf>,
-    /// `NAME=FOLDER`: another disk, to see what of the times of 64 writers is the disk's.
+    /// `NAME=FOLDER`: another disk to measure with 64 writers, to show the disk's share of the latency.
     #[arg(long = "disk")]
     disks: Vec<Disk>,
-    /// Writes the table to this file as well.
+    /// Also write the table to this file.
     #[arg(long)]
     markdown: Option<PathBuf>,
 }
 
-/// A folder on a disk that has a name.
+/// A directory on a named disk.
 #[derive(Clone, Debug)]
 struct Disk {
     name: String,
@@ -85,16 +86,16 @@ impl FromStr for Disk {
     }
 }
 
-/// Measures everything and shows the table.
+/// Runs all measurements and prints the table.
 ///
 /// # Errors
-/// Whatever fails: a rate with failures in it means nothing.
+/// Fails on the first error, because a rate that includes failures is meaningless.
 pub(crate) async fn run(options: Options) -> Result<()> {
     let on_disk = options.folder.clone().unwrap_or_else(std::env::temp_dir);
     let on_disk = on_disk.join(format!("keyraft-bench-{}", std::process::id()));
     let in_memory = PathBuf::from(format!("/dev/shm/keyraft-bench-{}", std::process::id()));
     let measured = measure(&options, &on_disk, &in_memory).await;
-    // What cannot be taken away is in nobody's way.
+    // Cleanup is best effort: leftover files do no harm.
     let _ = tokio::fs::remove_dir_all(&on_disk).await;
     let _ = tokio::fs::remove_dir_all(&in_memory).await;
     let text = measured?.markdown()?;
@@ -159,7 +160,7 @@ async fn measure(options: &Options, on_disk: &PathBuf, in_memory: &PathBuf) -> R
     Ok(findings)
 }
 
-/// 64 writers on another disk, as fast as they can and held to a rate.
+/// Measures 64 writers on another disk, unthrottled and rate-limited.
 async fn on(disk: &Disk, program: &Program, options: &Options) -> Result<(Rate, Rate)> {
     let mut group = Group::start(program, Kept::Disk, &disk.folder).await?;
     let (most, steady) =
@@ -175,8 +176,7 @@ async fn on(disk: &Disk, program: &Program, options: &Options) -> Result<(Rate, 
     Ok((most, steady))
 }
 
-/// The best of some rounds, after one that does not count: the one with most commands, or where they are held to a rate
-/// the one that answered soonest.
+/// Returns the best round after one warm-up round: the highest throughput or, with a rate limit, the lowest latency.
 async fn best(group: &mut Group, writers: usize, held_to: u32, options: &Options) -> Result<Rate> {
     let span = Duration::from_secs_f64(options.seconds);
     group.burst(writers, span / 2, held_to).await?;
@@ -190,7 +190,7 @@ async fn best(group: &mut Group, writers: usize, held_to: u32, options: &Options
     rounds.into_iter().max_by(|one, other| merit(one).total_cmp(&merit(other))).context("no round")
 }
 
-/// How long it took each time, in ascending order.
+/// Returns the failover times in ascending order.
 async fn failovers(group: &mut Group, kills: usize) -> Result<Vec<Duration>> {
     let (mut took, mut told) = (Vec::new(), Instant::now());
     for kill in 0..kills {

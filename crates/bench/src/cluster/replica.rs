@@ -1,8 +1,14 @@
-//! One node of a group in a process of its own, told line by line what to do: the same code for every kind of log.
+//! Runs one node of a group in its own process, controlled by lines on standard input. Every kind of log uses this
+//! code.
 //!
-//! What it hears on standard input, and what it answers: `leads`: 0 or 1. `once`: 1, as soon as a write was
-//! acknowledged. `write WRITERS MILLIS RATE`: see [`Burst`]; at most so many a second, or 0 for as many as there can be.
-//! `fill SESSIONS`: the bytes that the log accounts for them, or `-`. At the end of its input it ends.
+//! Commands and their responses:
+//!
+//! - `leads`: 0 or 1.
+//! - `once`: 1, as soon as a write was acknowledged.
+//! - `write WRITERS MILLIS RATE`: see [`Burst`]. `RATE` is the limit per second, or 0 for no limit.
+//! - `fill SESSIONS`: the bytes that the log accounts for the sessions, or `-`.
+//!
+//! The node exits at the end of its input.
 
 use std::{
     fmt,
@@ -18,36 +24,36 @@ use tokio::{
     time::{Interval, timeout},
 };
 
-/// Bytes of the value that a write carries.
+/// The size of a written value, in bytes.
 pub(crate) const VALUE: usize = 100;
-/// Writers at most.
+/// The maximum number of writers.
 pub(crate) const WRITERS: usize = 512;
 
-/// How long a write is waited for where a leader may be gone.
+/// The timeout of a write while the leader may be down.
 const AGAIN: Duration = Duration::from_millis(300);
 
-/// A node that takes part.
+/// A node of a replicated log.
 pub(crate) trait Replica: Send + Sync + 'static {
-    /// Whether it leads, so that what is written at it need not travel first.
+    /// Whether it is the leader, so that its writes need no forwarding.
     fn leads(&self) -> impl Future<Output = bool> + Send;
 
-    /// Writes [`VALUE`] bytes for one of the writers, and waits until a majority has them as safely as the log keeps
-    /// anything.
+    /// Writes [`VALUE`] bytes for one writer, and waits until a majority has stored them as durably as the log is
+    /// configured to.
     fn write(&self, writer: usize) -> impl Future<Output = Result<()>> + Send;
 
-    /// Starts so many sessions with two clients each, and says what bytes the log accounts for all of them; `None` where
-    /// it knows no sessions.
+    /// Creates `sessions` sessions with two clients each and returns the bytes that the log accounts for them, or
+    /// `None` if the log has no sessions.
     fn fill(&self, sessions: usize) -> impl Future<Output = Result<Option<u64>>> + Send;
 }
 
-/// What came of many writers at once.
+/// The result of a burst of concurrent writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Burst {
     /// Acknowledged writes.
     pub(crate) count: u64,
-    /// From the first to the last.
+    /// The duration of the burst.
     pub(crate) micros: u64,
-    /// Half of them took no longer, in µs; then 99 %, and 99.9 %.
+    /// The median latency in µs, followed by the 99th and 99.9th percentiles.
     pub(crate) p50: u64,
     pub(crate) p99: u64,
     pub(crate) p999: u64,
@@ -79,10 +85,10 @@ impl FromStr for Burst {
     }
 }
 
-/// Does what it is told until nobody tells it anything any more.
+/// Executes commands from standard input until it is closed.
 ///
 /// # Errors
-/// What it is told is not understood, or does not succeed.
+/// Fails on an unknown command or a failed one.
 pub(crate) async fn serve<R: Replica>(replica: R) -> Result<()> {
     let replica = Arc::new(replica);
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
@@ -100,7 +106,7 @@ pub(crate) async fn serve<R: Replica>(replica: R) -> Result<()> {
                 .fill(sessions.parse()?)
                 .await?
                 .map_or_else(|| "-".to_owned(), |bytes| bytes.to_string()),
-            _ => bail!("{line:?} is nothing that a node does"),
+            _ => bail!("unknown command {line:?}"),
         };
         answers.write_all(format!("{answer}\n").as_bytes()).await?;
         answers.flush().await?;
@@ -108,7 +114,7 @@ pub(crate) async fn serve<R: Replica>(replica: R) -> Result<()> {
     Ok(())
 }
 
-/// Asked again after a while, whatever a log's own patience is.
+/// Retries a write after a fixed timeout, regardless of the log's own timeouts, until it succeeds.
 async fn once<R: Replica>(replica: &R) -> String {
     while !matches!(timeout(AGAIN, replica.write(0)).await, Ok(Ok(()))) {
         tokio::time::sleep(Duration::from_millis(1)).await;
@@ -116,8 +122,8 @@ async fn once<R: Replica>(replica: &R) -> String {
     "1".to_owned()
 }
 
-/// A rate with failures in it means nothing: the first one ends it. With a `rate` each writer has its times for it, and what
-/// it was late for follows at once.
+/// Runs a burst and stops at the first failure, which would make the rate meaningless. With a `rate`, each writer
+/// follows a schedule and catches up immediately on missed writes.
 async fn write<R: Replica>(replica: &Arc<R>, writers: usize, span: Duration, rate: u32) -> Result<Burst> {
     ensure!(writers <= WRITERS, "at most {WRITERS} writers");
     let pause = (rate > 0).then(|| Duration::from_secs(writers as u64) / rate);
@@ -145,7 +151,7 @@ async fn write<R: Replica>(replica: &Arc<R>, writers: usize, span: Duration, rat
     Ok(Burst::of(all, began.elapsed()))
 }
 
-/// The times of one of so many writers, each of whom writes once in a `pause`: one after another, not all at once.
+/// Returns the schedule of one writer, which writes once per `pause`. The writers are staggered evenly.
 fn turns(began: Instant, writer: usize, writers: usize, pause: Duration) -> Interval {
     let share = writer as f64 / writers as f64;
     tokio::time::interval_at((began + pause.mul_f64(share)).into(), pause)

@@ -1,4 +1,4 @@
-//! What one sync costs on this disk, whoever asks for it.
+//! Measures the cost of one fsync on a disk, independently of any log.
 
 use std::{
     fs::File,
@@ -9,10 +9,10 @@ use std::{
 
 use anyhow::Result;
 
-/// Syncs that are looked at.
+/// The number of samples.
 const COUNT: usize = 200;
 
-/// The median time to append 4 KiB to a file in `folder` and sync it.
+/// Returns the median time to append 4 KiB to a file in `folder` and sync it.
 pub(crate) fn median(folder: &Path) -> Result<Duration> {
     let path = folder.join("syncs");
     let mut file = File::options().create(true).append(true).open(&path)?;

@@ -1,4 +1,4 @@
-//! The table of what three nodes do: a row for each number, a column for each log.
+//! Formats the cluster benchmark as a table, with a row per measurement and a column per log.
 
 use std::{
     fmt::{self, Write as _},
@@ -13,36 +13,36 @@ use super::{
 };
 use crate::{process, table::count};
 
-/// Everything that one run found out.
+/// The results of one run.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     /// The first is the one that the others are compared with.
     pub(crate) logs: Vec<Logged>,
     pub(crate) front: Option<Front>,
-    /// What a bare sync takes.
+    /// The duration of one fsync.
     pub(crate) sync: Duration,
-    /// Other disks, and what a bare sync takes there.
+    /// Other disks, each with the duration of one fsync.
     pub(crate) disks: Vec<(String, Duration)>,
-    /// The machine's load when it began.
+    /// The machine's load average at the start.
     pub(crate) load: String,
 }
 
-/// What was found out about one log.
+/// The results for one log.
 #[derive(Debug, Default)]
 pub(crate) struct Logged {
     name: String,
     pub(crate) rates: Vec<(Kept, usize, Rate)>,
-    /// Of 64 writers that are held to [`STEADY`], synced to disk.
+    /// The result of 64 writers limited to [`STEADY`], synced to disk.
     pub(crate) steady: Option<Rate>,
-    /// For each of [`Findings::disks`]: 64 writers as fast as they can, and held to [`STEADY`].
+    /// For each of [`Findings::disks`]: 64 writers unthrottled, and limited to [`STEADY`].
     pub(crate) disks: Vec<(Rate, Rate)>,
-    /// In ascending order.
+    /// Failover times in ascending order.
     pub(crate) failovers: Vec<Duration>,
-    /// For each session: accounted, and resident.
+    /// Bytes per session: accounted, and resident.
     pub(crate) bytes: Option<(f64, f64)>,
 }
 
-/// What so many writers came to, and what processor time all nodes spent on it.
+/// The result of a burst, and the CPU time that all nodes spent on it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Rate {
     pub(crate) burst: Burst,
@@ -50,12 +50,12 @@ pub(crate) struct Rate {
 }
 
 impl Rate {
-    /// Commands per second.
+    /// Returns the commands per second.
     pub(crate) fn per_second(&self) -> f64 {
         if self.burst.micros == 0 { 0.0 } else { self.burst.count as f64 * 1e6 / self.burst.micros as f64 }
     }
 
-    /// In words.
+    /// Formats the throughput and latencies.
     pub(crate) fn told(&self) -> String {
         let Burst { p50, p99, p999, .. } = self.burst;
         format!("{} ({} / {} / {})", count(self.per_second()), millis(p50), millis(p99), millis(p999))
@@ -63,7 +63,7 @@ impl Rate {
 }
 
 impl Logged {
-    /// Of a log of that name.
+    /// Creates empty results for the named log.
     pub(crate) fn new(name: &str) -> Self {
         Self { name: name.to_owned(), ..Self::default() }
     }
@@ -78,7 +78,7 @@ impl Logged {
         Some(format!("{:.2} s", rate.cpu * 10_000.0 / rate.burst.count as f64))
     }
 
-    /// Median, 99 of 100, and the longest.
+    /// Formats the median, 99th percentile and maximum of the failover times.
     pub(crate) fn failover(&self) -> String {
         let at = |share: usize| self.failovers.get(self.failovers.len() * share / 100);
         let (Some(median), Some(most), Some(last)) = (at(50), at(99), self.failovers.last()) else {
@@ -90,10 +90,10 @@ impl Logged {
 }
 
 impl Findings {
-    /// As Markdown.
+    /// Formats the results as Markdown.
     ///
     /// # Errors
-    /// None: text takes every character.
+    /// Never fails: writing to a `String` always succeeds.
     pub(crate) fn markdown(&self) -> Result<String, fmt::Error> {
         let mut text = String::new();
         let (first, others) =

@@ -29,7 +29,7 @@ pub(super) fn measure(
         ("export --realm crowd --file", &backup),
     ] {
         let mut arguments: Vec<_> = words.split(' ').collect();
-        arguments.push(path.to_str().context("a folder without a name")?);
+        arguments.push(path.to_str().context("the folder's path is not UTF-8")?);
         let began = Instant::now();
         let mut child = keyraft(&arguments).stdout(File::create(&log)?).spawn()?;
         let mut peak = 0.0_f64;

@@ -1,4 +1,4 @@
-//! Attempts at a user's secrets: what is reserved, how it ended, what it led to.
+//! Types for brute-force detection: the policy, attempt reservations and their outcomes.
 
 use keyraft_model::{DurationMs, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ pub struct AttemptPolicy {
     pub max_failure_wait: DurationMs,
     /// Failures closer together than this lock out at once (`quickLoginCheckMilliSeconds`).
     pub quick_login_check: DurationMs,
-    /// How long they do (`minimumQuickLoginWaitSeconds`).
+    /// The length of that lockout (`minimumQuickLoginWaitSeconds`).
     pub minimum_quick_login_wait: DurationMs,
     /// Failures further apart than this do not count together (`maxDeltaTimeSeconds`).
     pub max_delta: DurationMs,
@@ -29,56 +29,56 @@ pub struct AttemptPolicy {
 }
 
 impl AttemptPolicy {
-    /// Whether the first lockout is for good. Failures never grow too old to count then, as in Keycloak.
+    /// Whether the first lockout is permanent. As in Keycloak, failures then never expire.
     pub(crate) fn is_only_permanent(&self) -> bool {
         self.permanent && self.max_temporary_lockouts == 0
     }
 }
 
-/// How a reserved attempt ended.
+/// The outcome of a reserved attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AttemptOutcome {
-    /// The secret was right and the login may go on.
+    /// The credential was correct and the login may continue.
     Success {
-        /// Whether the login is through with secrets, so that failures are forgotten.
+        /// Whether this was the login's last credential, so that the failures are cleared.
         clears: bool,
     },
-    /// The secret was wrong.
+    /// The credential was wrong.
     Failure {
-        /// Whether it was a second factor's.
+        /// Whether it was a second factor.
         secondary: bool,
     },
-    /// It was not looked at after all; counts for nothing.
+    /// The credential was not checked after all; the attempt is not counted.
     Released,
 }
 
-/// Whether a secret may be looked at.
+/// The result of reserving an attempt, which decides whether a credential may be checked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Attempt {
     /// Reserved: verify, then settle.
     Reserved,
     /// Locked out.
     Locked {
-        /// Until then; `None`: for ever.
+        /// The end of the lockout; `None` if it is permanent.
         until: Option<UnixMs>,
     },
-    /// No attempt left but some in flight: wait for them and ask again.
+    /// All remaining attempts are in flight: wait for them and retry.
     Wait,
 }
 
-/// What a failure led to.
+/// The consequence of a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Lockout {
-    /// Nothing yet.
+    /// No lockout.
     None,
     /// A temporary lockout.
     Temporary {
-        /// Until then.
+        /// The end of the lockout.
         until: UnixMs,
     },
     /// The user must be disabled (`permanentLockout`).
     Permanent,
-    /// The attempt was not reserved, or had been counted as failed for taking too long.
+    /// The attempt was not reserved, or had already timed out and been counted as a failure.
     Unknown,
 }
 
@@ -87,16 +87,16 @@ pub enum Lockout {
 pub struct LoginFailures {
     /// Failures that count (`numFailures`).
     pub failures: u32,
-    /// Those of them that were a second factor's (`numSecondaryAuthFailures`).
+    /// The second-factor failures among them (`numSecondaryAuthFailures`).
     pub secondary_failures: u32,
-    /// Lockouts that ended by themselves (`numTemporaryLockouts`).
+    /// The number of temporary lockouts (`numTemporaryLockouts`).
     pub temporary_lockouts: u32,
-    /// Locked out until then; 0: not; `i64::MAX`: for ever.
+    /// The end of the lockout: 0 if there is none, `i64::MAX` if it is permanent.
     pub not_before: UnixMs,
     /// The last failure; 0: none (`lastFailure`).
     pub last_failure: UnixMs,
-    /// Where that came from (`lastIPFailure`).
+    /// The IP address of the last failure (`lastIPFailure`).
     pub last_ip_address: String,
-    /// Attempts in flight: their number and when each was reserved.
+    /// Attempts in flight, each with its ID and reservation time.
     pub reserved: Vec<(u64, UnixMs)>,
 }

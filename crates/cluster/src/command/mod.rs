@@ -1,8 +1,8 @@
-//! Commands: the atomic steps of the protocol that go through the log.
+//! Commands: the atomic protocol steps that are replicated through the Raft log.
 //!
-//! Each command is conditional and whole: it decides, then changes, and its outcome is the read. Random
-//! values and lifespans are drawn before it is proposed; times are computed when it is applied. Secrets
-//! never travel: handles and codes come as SHA-256. The enum only ever grows at its end.
+//! Each command is conditional and atomic: it decides, then changes the state, and its outcome serves as the read.
+//! Random values and lifespans are chosen before it is proposed; times are computed when it is applied. Commands carry
+//! no secrets: handles and codes are SHA-256 hashes. Variants may only be appended to the enum.
 
 mod attempt;
 mod notice;
@@ -49,71 +49,71 @@ pub enum Command {
     RedeemCode(RedeemCode),
     /// Uses a refresh token where the realm revokes refresh tokens.
     RotateRefresh(RotateRefresh),
-    /// Notes a use of a session, so that its idle time starts anew.
+    /// Records a use of a session, which restarts its idle timeout.
     Touch(Touch),
-    /// Takes one client out of a session.
+    /// Removes one client session from a user session.
     EndClientSession {
-        /// The session's handle.
+        /// The session ID.
         sid: String,
-        /// Which of the two sessions of that handle.
+        /// Online or offline session.
         kind: Kind,
-        /// Who is taken out.
+        /// The client to remove.
         client: ClientUuid,
         /// Whether the session ends when that was its last client.
         or_session: bool,
     },
     /// Ends a session with all its clients.
     EndSession {
-        /// The session's handle.
+        /// The session ID.
         sid: String,
-        /// Which of the two sessions of that handle.
+        /// Online or offline session.
         kind: Kind,
     },
-    /// Ends everything that began before now in a scope: one fence, checked by every read and command.
+    /// Ends everything in a scope that started before now, by setting a fence that every read and command checks.
     EndBefore {
-        /// What is ended.
+        /// The sessions to end.
         scope: FenceScope,
-        /// Sessions of which kinds.
+        /// The session kinds to end.
         kinds: Vec<Kind>,
     },
-    /// Reserves one attempt at a user's secret, before the secret is looked at.
+    /// Reserves one attempt before a user's credential is checked.
     ReserveAttempt {
         /// The user's realm.
         realm: RealmId,
-        /// Whose secret; a user who exists.
+        /// The user, who must exist.
         user: UserId,
-        /// A random number for the attempt; reserving it twice is reserving it once.
+        /// A random attempt ID, which makes the reservation idempotent.
         attempt: u64,
-        /// The realm's present settings.
+        /// The realm's current settings.
         policy: AttemptPolicy,
     },
-    /// Says how a reserved attempt ended.
+    /// Records the outcome of a reserved attempt.
     SettleAttempt {
         /// The user's realm.
         realm: RealmId,
-        /// Whose secret.
+        /// The user.
         user: UserId,
-        /// The attempt's number.
+        /// The attempt ID.
         attempt: u64,
-        /// How it ended.
+        /// The outcome of the attempt.
         outcome: AttemptOutcome,
-        /// The realm's present settings.
+        /// The realm's current settings.
         policy: AttemptPolicy,
-        /// Where it came from, for administrators.
+        /// The source IP address, shown to administrators.
         ip_address: String,
     },
-    /// Forgets failures: of one user, or of a whole realm. Attempts in flight stay reserved.
+    /// Clears the login failures of one user or of a whole realm. Attempts in flight stay reserved.
     ClearFailures {
         /// The realm.
         realm: RealmId,
-        /// The user; `None`: everyone.
+        /// The user; `None` for all users.
         user: Option<UserId>,
     },
-    /// Takes something that may be taken once.
+    /// Consumes a single-use value.
     TakeOnce {
-        /// What is taken.
+        /// The value to consume.
         key: OnceKey,
-        /// How long that must be remembered.
+        /// The lifespan of its marker.
         lifespan: DurationMs,
     },
     /// Revokes one access token, by `jti`, until it would have expired.
@@ -122,14 +122,14 @@ pub enum Command {
         realm: RealmId,
         /// The token's id (RFC 7519 section 4.1.7).
         jti: String,
-        /// What is left of its life.
+        /// The token's remaining lifetime.
         lifespan: DurationMs,
     },
     /// Copies one client of an online session into the offline session of the same `sid`.
     StartOffline {
-        /// The online session's handle.
+        /// The online session's ID.
         sid: String,
-        /// The client that was granted `offline_access`; it has a part in the online session.
+        /// The client that was granted `offline_access`. It has a client session in the online session.
         client: ClientUuid,
         /// Limits of the offline session.
         session_limits: Limits,
@@ -140,83 +140,84 @@ pub enum Command {
     },
     /// Replaces notes of a session.
     SetNotes {
-        /// The session's handle.
+        /// The session ID.
         sid: String,
-        /// Which of the two sessions of that handle.
+        /// Online or offline session.
         kind: Kind,
         /// Names and values; `None` removes one.
         notes: Vec<(String, Option<String>)>,
     },
-    /// Says which maps have rows in a database; until then none has, and nothing is ever dirty.
+    /// Sets which maps are persisted to the database. Until then none is, and nothing is ever dirty.
     Durable(Durability),
-    /// Says what the database now holds.
+    /// Records the row versions that the database now holds.
     MarkPersisted(MarkPersisted),
-    /// Drops sessions from memory that the database holds and nobody used lately; others are passed over.
+    /// Evicts idle sessions whose rows are up to date from memory, and skips the others.
     Evict {
-        /// Which sessions.
+        /// The sessions to evict.
         keys: Vec<RowKey>,
     },
-    /// Brings sessions back into memory.
+    /// Loads sessions back into memory.
     Load(Load),
-    /// The database was found behind what it was known to hold: everything is written again, ends first.
+    /// Starts a resync, because the database is behind its recorded position: everything is written again, ended
+    /// sessions first.
     Restored {
-        /// What its position row says.
+        /// The value of the database's position row.
         position: Version,
     },
-    /// The cluster begins anew, after its disks were lost or only some of them were saved: what may be used
-    /// once and was issued before is refused.
+    /// Starts a new epoch after all or some disks were lost. Single-use values issued earlier are rejected from then
+    /// on.
     NewEpoch {
-        /// The epoch; a lower one than the present is ignored.
+        /// The epoch; ignored if it is lower than the current one.
         epoch: u64,
         /// Whether the database may hold rows that are not in memory.
         over_rows: bool,
     },
-    /// Moves a session on to a use that its row did not know of; only one that was loaded from an earlier epoch.
+    /// Advances a session to a use that its row does not reflect. Applies only to sessions loaded from an earlier
+    /// epoch.
     MoveForward(MoveForward),
-    /// Takes something that may be taken once and was issued then; refused where the markers of that time are
-    /// lost.
+    /// Consumes a single-use value with a known issue time. Rejected if the markers from that time were lost.
     TakeIssued {
-        /// What is taken.
+        /// The value to consume.
         key: OnceKey,
-        /// When it was issued.
+        /// Its issue time.
         issued: UnixMs,
-        /// How long that must be remembered.
+        /// The lifespan of its marker.
         lifespan: DurationMs,
     },
-    /// Keeps something for a login in progress.
+    /// Stores data for a login in progress.
     PutPending(PutPending),
-    /// Takes it out again.
+    /// Removes and returns data stored for a login in progress.
     TakePending {
         /// The login's realm.
         realm: RealmId,
         /// The auth session's id.
         id: String,
-        /// What is taken.
+        /// The kind of data.
         kind: PendingKind,
     },
-    /// Keeps the request of a device until a person decides.
+    /// Stores a device authorization request until the user approves or denies it.
     StartDevice(StartDevice),
-    /// Says what the person decided.
+    /// Records the user's decision on a device authorization request.
     DecideDevice {
         /// The realm.
         realm: RealmId,
-        /// The user code as it is compared.
+        /// The hash of the user code, as used for lookups.
         user_code: Hash,
         /// The decision.
         decision: DeviceDecision,
     },
-    /// A device asks what was decided.
+    /// Polls for the decision on a device authorization request.
     PollDevice {
-        /// The slot that its code names; see [`crate::handle::slot_of_device_code`].
+        /// The slot encoded in the device code; see [`crate::handle::slot_of_device_code`].
         slot: u16,
         /// SHA-256 of the device code.
         device_code: Hash,
-        /// Who asks, authenticated.
+        /// The authenticated client.
         client: ClientUuid,
     },
-    /// Keeps a pushed authorization request.
+    /// Stores a pushed authorization request.
     PushRequest(PushRequest),
-    /// Takes a pushed authorization request: once, by its own client. Only nodes of earlier releases propose it.
+    /// Consumes a pushed authorization request: once, by its own client. Only nodes of earlier releases propose it.
     TakePushed {
         /// The realm.
         realm: RealmId,
@@ -225,85 +226,91 @@ pub enum Command {
         /// The client that the authorization request names.
         client: ClientUuid,
     },
-    /// Ends a session, or a client's part of it, and leaves a notice for those who want one.
+    /// Ends a user session or one client session, and queues a logout notification for the clients that want one.
     EndWithNotice(EndWithNotice),
-    /// Leaves notices about sessions that were ended by other means.
+    /// Queues logout notifications for sessions that were ended by other means.
     Notify {
-        /// The notices.
+        /// The notifications.
         notices: Vec<NewNotice>,
     },
-    /// Takes notices that are due, to deliver them; nobody else gets them for that long.
+    /// Leases due logout notifications for delivery. No other caller gets them until the lease expires.
     TakeNotices {
-        /// How many at most.
+        /// The maximum number of notifications.
         max: u32,
-        /// How long they are held.
+        /// The duration of the lease.
         lifespan: DurationMs,
     },
-    /// Says how the delivery of notices went.
+    /// Records the delivery results of logout notifications.
     SettleNotices {
-        /// Their numbers and how it went.
+        /// Notification IDs with their results.
         settled: Vec<(u64, Settled)>,
     },
-    /// Takes a job, or goes on holding it.
+    /// Acquires or renews the lease on a job.
     TakeLease {
         /// The job.
         job: String,
-        /// Who takes it.
+        /// The node that requests the lease.
         holder: String,
-        /// For how long.
+        /// The duration of the lease.
         lifespan: DurationMs,
     },
-    /// Gives a job back.
+    /// Releases the lease on a job.
     ReleaseLease {
         /// The job.
         job: String,
-        /// Who held it.
+        /// The holder of the lease.
         holder: String,
     },
-    /// Says which entities changed in the database, so that no cache uses an older copy.
+    /// Publishes the entities that changed in the database, which invalidates older cache entries.
     Changed {
         /// At most 500.
         entries: Vec<ChangedEntity>,
     },
-    /// Ends all online sessions of a user, as one fence, and leaves notices for those who want one: of the first 256.
+    /// Ends all online sessions of a user with one fence, and queues logout notifications for the first 256 of them.
     EndUser(EndUser),
-    /// Ends a login in which a person proved who he is: his session, and with it the end of his count of failures.
+    /// Completes a login in which the user authenticated: starts or joins a session and clears the user's login
+    /// failures.
     SignIn(SignIn),
-    /// Redeems a code that grants `offline_access`: [`Command::RedeemCode`] and [`Command::StartOffline`], both or
-    /// neither. The answer has the offline session. An online one that began with this code and was not used since ends.
+    /// Atomically runs [`Command::RedeemCode`] and [`Command::StartOffline`] for a code that grants `offline_access`.
+    ///
+    /// The outcome holds the offline session. An online session that started with this code and was not used since is
+    /// ended.
     RedeemOffline(RedeemCode, OfflineGrant),
-    /// Takes the time step of a one-time code and does what it was typed for, both or neither. The answer is that of what
-    /// follows, or `Taken(false)`.
+    /// Atomically consumes an OTP time step and runs the action that it authorizes. The outcome is that of the action,
+    /// or `Taken(false)`.
     TakeStep(Box<TakeStep>),
-    /// Makes rows that the database refuses changes of now, so that writing everything again does not wait for them.
+    /// Gives rows that the database rejects the current version, so that a resync does not wait for them.
     Postpone {
-        /// Which rows; they stay dirty.
+        /// The rows, which stay dirty.
         keys: Vec<RowKey>,
     },
-    /// [`Command::PollDevice`], and with a yes [`Command::StartOffline`], whose answer it then has.
+    /// Runs [`Command::PollDevice`] and, if the request is approved, [`Command::StartOffline`], whose outcome it then
+    /// returns.
     PollOffline {
-        /// The slot that its code names.
+        /// The slot encoded in the device code.
         slot: u16,
         /// SHA-256 of the device code.
         device_code: Hash,
-        /// Who asks, authenticated.
+        /// The authenticated client.
         client: ClientUuid,
-        /// What it gets.
+        /// The offline grant.
         grant: OfflineGrant,
     },
-    /// [`Command::AttachClient`] for a client that exchanged a token of that other one, and is its heir from now on.
+    /// [`Command::AttachClient`] for a client that exchanged a token of the given client. Records it as a
+    /// token-exchange client of that client.
     AttachHeir(AttachClient, ClientUuid),
-    /// Revokes a token, and takes its client's heirs out of the online session. The answer is `Done`, or `NoSession` for a
-    /// refresh token whose client had left already.
+    /// Revokes a token and removes its client's token-exchange clients from the online session. Returns `Done`, or
+    /// `NoSession` for a refresh token whose client session had already ended.
     RevokeGrant(RevokeGrant),
-    /// Ends sessions with all their clients, all or none, and leaves notices for those who want one.
+    /// Atomically ends several sessions with all their clients, and queues logout notifications for the clients that
+    /// want one.
     EndSessions {
-        /// Their handles and kinds, each once; at most 256.
+        /// Session IDs and kinds, without duplicates; at most 256.
         sessions: Vec<(String, Kind)>,
-        /// Who is told.
+        /// The clients to notify.
         notify: NoticeTo,
     },
-    /// [`Command::SignIn`], and a yes for the device of that user code in that session, both or neither. Where no device
-    /// waits the answer is `Decided(false)`.
+    /// Atomically runs [`Command::SignIn`] and approves the device with this user code in that session. Returns
+    /// `Decided(false)` if no such request is pending.
     ApproveDevice(Box<SignIn>, Hash),
 }

@@ -1,32 +1,32 @@
-//! Logout notices: what is to be told to applications about ended sessions.
+//! Logout notifications, which inform clients that a session has ended.
 
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
 use crate::session::Kind;
 
-/// To whom the end of a session is to be told.
+/// The clients to notify when a session ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoticeTo {
-    /// The issuer that the notices speak for.
+    /// The issuer of the notifications.
     pub issuer: String,
-    /// Clients that want notices; `None`: all that had a part in the session. The sender knows who has an
-    /// address for them.
+    /// The clients to notify; `None` for all clients of the session. The sender determines which of them have a logout
+    /// URL.
     pub clients: Option<Vec<ClientUuid>>,
 }
 
 /// See [`super::Command::EndWithNotice`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndWithNotice {
-    /// The session's handle.
+    /// The session ID.
     pub sid: String,
-    /// Which of the two sessions of that handle.
+    /// Online or offline session.
     pub kind: Kind,
-    /// The client that is taken out; `None`: the session ends.
+    /// The client to remove; `None` ends the whole session.
     pub client: Option<ClientUuid>,
     /// Whether the session ends when that was its last client.
     pub or_session: bool,
-    /// Who is told.
+    /// The clients to notify.
     pub notify: NoticeTo,
 }
 
@@ -35,68 +35,68 @@ pub struct EndWithNotice {
 pub struct EndUser {
     /// The user's realm.
     pub realm: RealmId,
-    /// Whose sessions end.
+    /// The user whose sessions end.
     pub user: UserId,
-    /// Who is told.
+    /// The clients to notify.
     pub notify: NoticeTo,
 }
 
-/// A notice about a session that was ended by other means, a fence say.
+/// A notification for a session that was ended by other means, such as a fence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewNotice {
-    /// The issuer that it speaks for.
+    /// The issuer of the notification.
     pub issuer: String,
     /// The session's realm.
     pub realm: RealmId,
     /// Its user.
     pub user: UserId,
-    /// Its handle.
+    /// The session ID.
     pub sid: String,
-    /// Which of the two sessions of that handle.
+    /// Online or offline session.
     pub kind: Kind,
-    /// Who is told.
+    /// The clients to notify.
     pub clients: Vec<ClientUuid>,
 }
 
-/// A notice that waits to be delivered.
+/// A logout notification that awaits delivery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notice {
-    /// Its number.
+    /// The notification ID.
     pub id: u64,
-    /// The issuer that it speaks for.
+    /// The issuer of the notification.
     pub issuer: String,
     /// The session's realm.
     pub realm: RealmId,
     /// Its user.
     pub user: UserId,
-    /// Its handle.
+    /// The session ID.
     pub sid: String,
-    /// Which of the two sessions of that handle.
+    /// Online or offline session.
     pub kind: Kind,
-    /// Who has not been told yet.
+    /// The clients that have not been notified yet.
     pub clients: Vec<ClientUuid>,
-    /// When the session ended.
+    /// The time at which the session ended.
     pub ended: UnixMs,
-    /// How often it was tried.
+    /// The number of delivery attempts.
     pub attempts: u32,
-    /// When it is to be tried next; while somebody tries, when it counts as given back.
+    /// The time of the next attempt; during an attempt, the end of its lease.
     pub next_at: UnixMs,
-    /// When it is given up.
+    /// The time at which delivery is abandoned.
     pub expires: UnixMs,
 }
 
-/// How a try to deliver a notice went.
+/// The result of an attempt to deliver a notification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Settled {
-    /// All were told.
+    /// All clients were notified.
     Delivered,
-    /// Some were not: try them again.
+    /// Some clients were not notified and are retried.
     Retry {
-        /// Who has not been told.
+        /// The clients that were not notified.
         clients: Vec<ClientUuid>,
-        /// How long to wait.
+        /// The delay before the retry.
         after: DurationMs,
     },
-    /// Nobody will be told any more.
+    /// Delivery is abandoned.
     GivenUp,
 }

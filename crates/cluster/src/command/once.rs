@@ -1,27 +1,27 @@
-//! Things that may be taken once.
+//! Single-use values.
 
 use keyraft_model::{DurationMs, RealmId, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::{AttemptPolicy, Hash, SignIn};
 
-/// What may be taken once.
+/// The key of a single-use value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct OnceKey {
-    /// In which key space.
+    /// The key space.
     pub kind: OnceKind,
     /// The realm it belongs to.
     pub realm: RealmId,
-    /// User id, client uuid: whoever the thing belongs to; also decides the slot.
+    /// The owner, such as a user ID or client UUID. It also determines the slot.
     pub owner: String,
     /// SHA-256 of its id.
     pub id: Hash,
 }
 
-/// Kinds of things that may be taken once; each has a key space of its own.
+/// Kinds of single-use values, each with its own key space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum OnceKind {
-    /// A step or counter of a one-time code.
+    /// The time step or counter of an OTP.
     OtpStep,
     /// A login in progress.
     Login,
@@ -38,19 +38,19 @@ pub enum OnceKind {
 /// See [`super::Command::TakeStep`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakeStep {
-    /// The step; its owner is the user.
+    /// The time step, whose owner is the user.
     pub key: OnceKey,
-    /// How long its code could be accepted.
+    /// The period in which its OTP could be accepted.
     pub lifespan: DurationMs,
-    /// What follows.
+    /// The action to run if the step is unused.
     pub then: AfterStep,
 }
 
-/// What a right one-time code leads to.
+/// The action that follows a correct OTP.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AfterStep {
-    /// It was the last thing asked for.
+    /// The OTP was the last credential, so the user is signed in.
     SignIn(Box<SignIn>),
-    /// The login goes on: the attempt of that user and number was right.
+    /// The login continues: this attempt of this user is settled as successful.
     Settle(UserId, u64, AttemptPolicy),
 }

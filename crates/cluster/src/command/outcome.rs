@@ -1,4 +1,4 @@
-//! What commands are answered with.
+//! The outcomes of commands.
 
 use keyraft_model::UnixMs;
 use serde::{Deserialize, Serialize};
@@ -9,19 +9,19 @@ use crate::{
     session::{Notes, UserSession},
 };
 
-/// What a command did.
+/// The outcome of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// `StartSession`, `AttachClient`, `StartOffline`: done.
     Started {
-        /// The session as it stands.
+        /// The resulting session.
         session: UserSession,
         /// The log's clock.
         now: UnixMs,
     },
-    /// The session, or what it should hold, is not there (any more).
+    /// The session, or the required part of it, does not exist.
     NoSession,
-    /// The login in progress was finished already, or its user was signed out since its first proof.
+    /// The login was already completed, or its user was signed out after the first credential was verified.
     LoginTaken,
     /// The session belongs to another user.
     OtherUser,
@@ -36,97 +36,97 @@ pub enum Outcome {
     },
     /// `EndClientSession`, `EndSession`: done, or there was nothing to end.
     Ended {
-        /// The sessions as they stood (empty: there was none), for logout notices.
+        /// The sessions before they ended, for logout notifications; empty if there was none.
         sessions: Vec<UserSession>,
         /// The log's clock.
         now: UnixMs,
     },
     /// `ReserveAttempt`.
     Attempt(Attempt),
-    /// `SettleAttempt`: what the failure led to.
+    /// `SettleAttempt`: the consequence of the failure.
     Settled(Lockout),
     /// `TakeOnce`: whether this was the first time.
     Taken(bool),
-    /// The state's bound is reached; try again later (503).
+    /// The state has reached its size limit; retry later (503).
     Full,
-    /// Deciding panicked; the state is unchanged and the node has logged it.
+    /// The command panicked. The state is unchanged and the node has logged the panic.
     Failed,
-    /// The session is not in memory and may be in the database: load it and ask again. Nothing was changed.
+    /// The session is not in memory but may be in the database: load it and retry. Nothing was changed.
     NotLoaded {
         /// Its row.
         key: RowKey,
     },
-    /// `Evict`: how many were dropped.
+    /// `Evict`: the number of evicted sessions.
     Evicted(u64),
-    /// `Load`: what became of each.
+    /// `Load`: the result for each item.
     Loaded {
-        /// Of the rows, in their order.
+        /// The results for the rows, in order.
         rows: Vec<Loading>,
-        /// Of the absences, in their order.
+        /// The results for the absent sessions, in order.
         absent: Vec<Loading>,
     },
-    /// `TakePending`, `TakePushed`: what was kept; `None`: nothing, or it was taken before.
+    /// `TakePending`, `TakePushed`: the stored value; `None` if there is none or it was already consumed.
     Kept(Option<Vec<u8>>),
     /// `DecideDevice`: whether there was a request to decide.
     Decided(bool),
     /// `PollDevice`.
     Polled(Polled),
-    /// `TakeNotices`: those to deliver.
+    /// `TakeNotifications`: the notifications to deliver.
     Notices(Vec<Notice>),
-    /// `TakeLease`: who holds the job now.
+    /// `TakeLease`: the current lease on the job.
     Lease(LeaseState),
 }
 
-/// How a redemption ended.
+/// The result of redeeming an authorization code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Redemption {
-    /// The code was right; now redeemed.
+    /// The code was valid and is now redeemed.
     Redeemed {
-        /// The session it belongs to; its client session is there.
+        /// The code's user session, which contains its client session.
         session: UserSession,
-        /// What was kept of the authorization request.
+        /// The stored parameters of the authorization request.
         notes: Notes,
-        /// As the authorization request gave it.
+        /// The redirect URI of the authorization request.
         redirect_uri: Option<String>,
         /// The log's clock.
         now: UnixMs,
     },
-    /// No such code, or expired, or burnt by a wrong try.
+    /// The code is unknown, expired, or was invalidated by a failed attempt.
     Unknown,
     /// It was redeemed before: its client session has been ended by this command.
     Reused {
-        /// The session as it stood before, for events and logout notices; `None`: it had ended.
+        /// The session before this command, for events and logout notifications; `None` if it had ended.
         session: Option<UserSession>,
     },
-    /// The code belongs to another client; burnt.
+    /// The code belongs to another client and is now invalid.
     OtherClient,
-    /// The redirect URI differs; burnt.
+    /// The redirect URI differs; the code is now invalid.
     RedirectMismatch,
-    /// A challenge was asked for and no verifier came; burnt.
+    /// The code has a PKCE challenge but no verifier was sent; the code is now invalid.
     VerifierMissing,
-    /// A verifier came and there was no challenge; burnt.
+    /// A verifier was sent but the code has no PKCE challenge; the code is now invalid.
     VerifierUnexpected,
-    /// The verifier does not match; burnt.
+    /// The verifier does not match; the code is now invalid.
     VerifierMismatch,
-    /// The code was right but the user session has ended.
+    /// The code was valid but the user session has ended.
     SessionEnded,
 }
 
-/// How a rotation ended.
+/// The result of rotating a refresh token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rotation {
     /// The next token may be issued, in this chain.
     Rotated {
-        /// The session as it stands.
+        /// The resulting session.
         session: UserSession,
-        /// The chain, for the next token to name.
+        /// The chain ID to put in the next token.
         reuse_id: String,
         /// The log's clock.
         now: UnixMs,
     },
     /// Used once too often: the client session has been ended by this command.
     Reused {
-        /// The session as it stood before, for events and logout notices.
+        /// The session before this command, for events and logout notifications.
         session: UserSession,
     },
     /// No such session.

@@ -1,4 +1,4 @@
-//! What waits for somebody else's answer: logins in progress, devices, pushed requests; and job leases.
+//! Pending state: logins in progress, device authorization requests, pushed requests and job leases.
 
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use super::Hash;
 use crate::session::Notes;
 
-/// What a login in progress keeps beyond its cookie; each kind once per login.
+/// The kinds of data that a login in progress stores outside its cookie, at most one of each per login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PendingKind {
-    /// A brokered identity that the person reviews or links.
+    /// An identity from an identity provider that the user is reviewing or linking.
     Brokered,
     /// A passkey that is being registered.
     Passkey,
@@ -24,20 +24,20 @@ pub struct PutPending {
     pub realm: RealmId,
     /// The auth session's id, as `LoginTaken` will name it.
     pub id: String,
-    /// What it is.
+    /// The kind of data.
     pub kind: PendingKind,
     /// At most 16 KiB, sealed by the caller.
     pub value: Vec<u8>,
-    /// How long it is kept: what is left of the login.
+    /// The remaining lifetime of the login.
     pub lifespan: DurationMs,
 }
 
-/// A device that asks for a person (RFC 8628 section 3.1); see [`super::Command::StartDevice`].
+/// A device authorization request (RFC 8628 section 3.1); see [`super::Command::StartDevice`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartDevice {
     /// The realm.
     pub realm: RealmId,
-    /// The user code as it is compared; decides the slot.
+    /// The hash of the user code, as used for lookups. It determines the slot.
     pub user_code: Hash,
     /// SHA-256 of the device code, which [`crate::handle::new_device_code`] made.
     pub device_code: Hash,
@@ -45,63 +45,63 @@ pub struct StartDevice {
     pub client: ClientUuid,
     /// Requested scope.
     pub scope: String,
-    /// What else the token endpoint needs of the request.
+    /// Other request parameters that the token endpoint needs.
     pub notes: Notes,
-    /// How long the codes are good.
+    /// The lifespan of both codes.
     pub lifespan: DurationMs,
-    /// The least time between two polls.
+    /// The minimum time between two polls.
     pub interval: DurationMs,
 }
 
-/// What the person decided about a device.
+/// The user's decision on a device authorization request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeviceDecision {
-    /// The device may act for this person, within this session.
+    /// The device may act for this user within this session.
     Approve {
-        /// The person's session.
+        /// The ID of the user's session.
         sid: String,
-        /// The person.
+        /// The user.
         user: UserId,
         /// Granted scope.
         scope: String,
         /// Notes for the token endpoint, added to those of the request.
         notes: Notes,
     },
-    /// It may not.
+    /// The request is denied.
     Deny,
 }
 
-/// A request of a device, as the person who enters its code sees it.
+/// A device authorization request, as shown to the user who enters its code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeviceRequest {
     /// The client.
     pub client: ClientUuid,
     /// Requested scope.
     pub scope: String,
-    /// What else was requested.
+    /// Other request parameters.
     pub notes: Notes,
-    /// When it expires.
+    /// The expiry time.
     pub expires: UnixMs,
 }
 
-/// What a device's poll is answered with (RFC 8628 section 3.5).
+/// The response to a device's poll (RFC 8628 section 3.5).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Polled {
     /// No such code, expired, or redeemed before.
     Unknown,
-    /// The code is another client's.
+    /// The code belongs to another client.
     OtherClient,
-    /// The person has not decided yet.
+    /// The user has not decided yet.
     Pending,
     /// Polled too soon.
     SlowDown,
-    /// The person said no; said once.
+    /// The user denied the request. Returned only once.
     Denied,
-    /// The person said yes; said once.
+    /// The user approved the request. Returned only once.
     Approved {
-        /// The person's session.
+        /// The ID of the user's session.
         sid: String,
-        /// The person.
+        /// The user.
         user: UserId,
         /// Granted scope.
         scope: String,
@@ -123,39 +123,39 @@ pub struct PushRequest {
     pub client: ClientUuid,
     /// The request as the caller encodes it, at most 32 KiB.
     pub value: Vec<u8>,
-    /// How long it may be used.
+    /// The lifespan of the request.
     pub lifespan: DurationMs,
 }
 
-/// Who does a job, until when; see [`super::Command::TakeLease`].
+/// The holder and expiry of a job's lease; see [`super::Command::TakeLease`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseState {
-    /// Who holds it.
+    /// The holder.
     pub holder: String,
-    /// Rises with each holder: what a job writes under a lower number is late.
+    /// The fencing token, which increases with each holder. A write with a lower token is stale.
     pub fencing: u64,
-    /// When it ends, by the log's clock.
+    /// The expiry time, by the log's clock.
     pub expires: UnixMs,
 }
 
 /// A change of a realm, client or user in the database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangedEntity {
-    /// What it is: `realm`, `client`, `user`, …
+    /// The entity type: `realm`, `client`, `user`, …
     pub kind: String,
     /// Its realm.
     pub realm: RealmId,
     /// Its id.
     pub entity: String,
-    /// Its version now; older copies are not to be used.
+    /// Its new version. Older cache entries must not be used.
     pub ver: i64,
 }
 
-/// What is known of an entity's last change.
+/// The last recorded change of an entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeRecord {
     /// The lowest acceptable version.
     pub ver: i64,
-    /// The number of the `Changed` command that said so.
+    /// The sequence number of the `Changed` command that recorded it.
     pub seq: u64,
 }

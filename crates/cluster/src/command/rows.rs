@@ -1,4 +1,4 @@
-//! What the commands say that move objects between memory and the database.
+//! Parameters of the commands that move objects between memory and the database.
 
 use keyraft_model::{ClientUuid, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -8,14 +8,14 @@ use crate::{
     session::Kind,
 };
 
-/// Which maps have rows in a database.
+/// The maps that are persisted to the database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Durability {
     /// Online sessions.
     pub online: bool,
     /// Offline sessions.
     pub offline: bool,
-    /// Logout notices that are to be delivered.
+    /// Logout notifications that await delivery.
     pub outbox: bool,
 }
 
@@ -28,7 +28,7 @@ impl Durability {
         }
     }
 
-    /// Whether anything has rows that has none by `before`.
+    /// Whether this persists a map that `before` does not.
     pub(crate) fn adds_to(self, before: Self) -> bool {
         (self.online && !before.online)
             || (self.offline && !before.offline)
@@ -39,26 +39,26 @@ impl Durability {
 /// See [`super::Command::MarkPersisted`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MarkPersisted {
-    /// What the database now holds, at that version or a later one.
+    /// The rows that the database now holds, at these versions or later ones.
     pub rows: Vec<(RowKey, Version)>,
-    /// What the database's position row now says.
+    /// The new value of the database's position row.
     pub position: Version,
 }
 
 /// See [`super::Command::Load`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Load {
-    /// Rows of sessions and of logout notices, as they were read.
+    /// Rows of sessions and of logout notifications, as they were read.
     pub rows: Vec<LoadRow>,
     /// Sessions that the database has no row of.
     pub absent: Vec<(String, Kind)>,
-    /// The last entry applied before the database was asked.
+    /// The last entry applied before the database was read.
     pub read_at: u64,
-    /// A later use of the sessions in `rows` than they may know of.
+    /// A use of the sessions in `rows` that may be later than the rows reflect.
     pub used: Option<Used>,
 }
 
-/// A use of a session that a verified token proves: a refresh token was issued then.
+/// A use of a session, proven by a verified refresh token that was issued at that time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Used {
     /// The client that it was issued to.
@@ -67,31 +67,31 @@ pub struct Used {
     pub at: UnixMs,
 }
 
-/// What became of one thing that was to be loaded.
+/// The result of loading one item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Loading {
-    /// It is in memory now; an absence is noted.
+    /// The session is now in memory, or its absence is recorded.
     Loaded,
     /// It was in memory already.
     Stands,
-    /// It has ended: absent for good.
+    /// It has ended and is permanently absent.
     Ended,
-    /// It has expired, or a fence ended it: absent for good.
+    /// It has expired or a fence ended it, and it is permanently absent.
     Over,
-    /// Something of its slot was ended or evicted since the database was asked: ask again.
+    /// Something in its slot was ended or evicted after the database was read: read again.
     Refused,
-    /// There is no room; evict first.
+    /// The state is at capacity; evict first.
     Full,
-    /// The row cannot be: its times, its version or its payload. It was counted.
+    /// The row has invalid times, version or payload. It was counted in the metrics.
     Invalid,
 }
 
 /// See [`super::Command::MoveForward`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MoveForward {
-    /// The session's handle.
+    /// The session ID.
     pub sid: String,
-    /// Which of the two sessions of that handle.
+    /// Online or offline session.
     pub kind: Kind,
     /// The use that a verified refresh token proves.
     pub used: Used,

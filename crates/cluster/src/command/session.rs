@@ -1,4 +1,4 @@
-//! What the commands on sessions, codes and refresh tokens say.
+//! Parameters of the commands for sessions, authorization codes and refresh tokens.
 
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
@@ -9,57 +9,57 @@ use crate::session::{Kind, Limits, Notes};
 /// See [`super::Command::StartSession`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartSession {
-    /// Fresh handle, made by [`crate::handle::new_sid`].
+    /// A new session ID from [`crate::handle::new_sid`].
     pub sid: String,
-    /// Where the user lives.
+    /// The user's realm.
     pub realm: RealmId,
-    /// Who has signed in.
+    /// The user who signed in.
     pub user: UserId,
     /// The realm's limits for such a session.
     pub limits: Limits,
-    /// Whether the person asked to stay signed in.
+    /// Whether the user asked to stay signed in.
     pub remember_me: bool,
-    /// Where the person signed in from.
+    /// The IP address that the user signed in from.
     pub ip_address: String,
     /// Notes of the user session.
     pub notes: Notes,
-    /// The first client; a session without one only signs the person in.
+    /// The first client session; without one the user is only signed in.
     pub client: Option<NewClientSession>,
-    /// The code to send back with, if the flow has one.
+    /// The authorization code to issue, if the flow has one.
     pub code: Option<NewCode>,
-    /// The login in progress that this ends, taken once.
+    /// The login in progress that this completes, which is consumed once.
     pub login: Option<LoginTaken>,
 }
 
 /// See [`super::Command::AttachClient`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttachClient {
-    /// The session's handle.
+    /// The session ID.
     pub sid: String,
     /// The realm that the caller serves; a session of another one is not found.
     pub realm: RealmId,
-    /// The user whom the caller believes to be signed in; another one is refused.
+    /// The expected user. The command is rejected if the session belongs to another.
     pub user: UserId,
-    /// The client's part.
+    /// The client session.
     pub client: NewClientSession,
-    /// The code to send back with, if the flow has one.
+    /// The authorization code to issue, if the flow has one.
     pub code: Option<NewCode>,
-    /// The login in progress that this ends, taken once.
+    /// The login in progress that this completes, which is consumed once.
     pub login: Option<LoginTaken>,
     /// Notes of the user session to set (a new `AUTH_TIME` after a re-authentication).
     pub notes: Notes,
 }
 
-/// A client session about to begin, or to be granted anew.
+/// A client session to start or renew.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewClientSession {
-    /// Who gets a part.
+    /// The client.
     pub client: ClientUuid,
-    /// Its own limits, beside those of the user session.
+    /// Its own limits, in addition to those of the user session.
     pub limits: Limits,
     /// Granted scope, space-separated (RFC 6749 section 3.3).
     pub scope: String,
-    /// Where the code is sent.
+    /// The redirect URI that the code is sent to.
     pub redirect_uri: Option<String>,
     /// Notes of the client session.
     pub notes: Notes,
@@ -70,55 +70,56 @@ pub struct NewClientSession {
 pub struct NewCode {
     /// SHA-256 of the code.
     pub hash: Hash,
-    /// How long it may be redeemed.
+    /// The lifespan of the code.
     pub lifespan: DurationMs,
-    /// Who may redeem it.
+    /// The client that may redeem it.
     pub client: ClientUuid,
-    /// As the authorization request gave it; `None` if it gave none.
+    /// The redirect URI of the authorization request, if it had one.
     pub redirect_uri: Option<String>,
     /// The PKCE challenge, if the authorization request had one.
     pub challenge: Option<Challenge>,
-    /// What the token endpoint needs of the authorization request (`scope`, `nonce`, `acr`, …).
+    /// The parameters of the authorization request that the token endpoint needs (`scope`, `nonce`, `acr`, …).
     pub notes: Notes,
 }
 
-/// A PKCE challenge (RFC 7636): what SHA-256 of the verifier must be. For `plain` the challenge itself is
-/// hashed, for `S256` it is decoded; one that decodes to nothing matches no verifier.
+/// A PKCE challenge (RFC 7636), stored as the expected SHA-256 of the verifier.
+///
+/// A `plain` challenge is hashed and an `S256` challenge is decoded. One that cannot be decoded matches no verifier.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Challenge(pub Option<Hash>);
 
-/// The login in progress that a session start takes, so that a copied cookie signs nobody in twice.
+/// The login in progress that starting a session consumes, so that a copied cookie cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoginTaken {
     /// Its random id.
     pub id: String,
-    /// When its first proof was given; a fence later than this refuses it.
+    /// The time at which its first credential was verified. A later fence rejects the login.
     pub proven: UnixMs,
-    /// How long the id must be remembered.
+    /// The lifespan of its marker.
     pub lifespan: DurationMs,
 }
 
 /// See [`super::Command::SignIn`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignIn {
-    /// What he gets. Where it is refused, his failures and his attempt stay as they are.
+    /// The session to start or join. If that is rejected, the user's failures and the attempt are unchanged.
     pub session: SessionStep,
-    /// The reserved attempt that was right, unless it is settled already.
+    /// The successful reserved attempt, unless it is already settled.
     pub attempt: Option<u64>,
-    /// Whether the realm counts failures; they are forgotten only then.
+    /// Whether the realm counts login failures. They are cleared only if it does.
     pub is_counted: bool,
 }
 
-/// What a login leads to.
+/// The session change that completes a login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SessionStep {
-    /// A new session of that kind; an offline one has no online session beside it.
+    /// A new session of this kind. An offline session is started without an online one.
     Start(StartSession, Kind),
-    /// A client's part in the session that the browser has.
+    /// A client session in the browser's existing user session.
     Attach(AttachClient),
 }
 
-/// What a client has in an offline session, by the scope `offline_access`.
+/// The parameters of an offline client session, granted by the scope `offline_access`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OfflineGrant {
     /// Limits of the offline session.
@@ -134,11 +135,11 @@ pub struct OfflineGrant {
 pub struct RedeemCode {
     /// SHA-256 of the code.
     pub hash: Hash,
-    /// From the code's middle part: says in which slot it lives.
+    /// The session ID from the code's middle part, which determines the slot.
     pub sid: String,
-    /// Who presents it, authenticated.
+    /// The authenticated client.
     pub client: ClientUuid,
-    /// As the token request gave it.
+    /// The redirect URI of the token request.
     pub redirect_uri: Option<String>,
     /// SHA-256 of the verifier, when one was sent.
     pub verifier: Option<Hash>,
@@ -147,11 +148,11 @@ pub struct RedeemCode {
 /// See [`super::Command::RotateRefresh`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RotateRefresh {
-    /// The session's handle.
+    /// The session ID.
     pub sid: String,
-    /// Which of the two sessions of that handle.
+    /// Online or offline session.
     pub kind: Kind,
-    /// Whose token it is, authenticated.
+    /// The authenticated client that owns the token.
     pub client: ClientUuid,
     /// The chain of the presented token; a token without one starts a chain.
     pub reuse_id: Option<String>,
@@ -161,7 +162,7 @@ pub struct RotateRefresh {
     pub next: String,
     /// Chain id to use when one is started.
     pub new_reuse_id: String,
-    /// How many uses of one token beyond the first are allowed.
+    /// The allowed number of uses of one token after the first.
     pub max_reuse: u32,
     /// Lifespan of the next token.
     pub lifespan: DurationMs,
@@ -170,19 +171,19 @@ pub struct RotateRefresh {
 /// See [`super::Command::Touch`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Touch {
-    /// The session's handle.
+    /// The session ID.
     pub sid: String,
-    /// Which of the two sessions of that handle.
+    /// Online or offline session.
     pub kind: Kind,
     /// The client that used it, if one did.
     pub client: Option<ClientUuid>,
-    /// The realm's present limits.
+    /// The realm's current limits.
     pub limits: Limits,
-    /// The client's present limits.
+    /// The client's current limits.
     pub client_limits: Limits,
 }
 
-/// What a fence ends.
+/// The sessions that a fence ends.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum FenceScope {
     /// Every session of a realm.
@@ -198,18 +199,18 @@ pub enum FenceScope {
 /// See [`super::Command::RevokeGrant`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeGrant {
-    /// The session's handle.
+    /// The session ID.
     pub sid: String,
-    /// Whose token it is, authenticated.
+    /// The authenticated client that owns the token.
     pub client: ClientUuid,
-    /// What it presented.
+    /// The presented token.
     pub token: RevokedToken,
 }
 
 /// A token of a session that is revoked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RevokedToken {
-    /// An access token of the online session: its realm, its `jti`, and what is left of its life.
+    /// An access token of the online session: its realm, `jti` and remaining lifetime.
     Access(RealmId, String, DurationMs),
     /// A refresh token: the client leaves the session of that kind, and the online one.
     Refresh(Kind),

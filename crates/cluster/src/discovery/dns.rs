@@ -1,4 +1,4 @@
-//! Asking DNS. Whatever goes wrong is an empty answer and one log line.
+//! Looks up peers in DNS. Any failure yields an empty result and one log line.
 
 use std::{
     collections::BTreeSet,
@@ -15,15 +15,15 @@ use hickory_resolver::{
 
 use super::DnsNames;
 
-/// How long one question may take; who is late is asked again soon.
+/// The timeout of one query. A failed lookup is repeated soon.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// All addresses behind all names.
+/// Resolves all names to addresses.
 pub(super) async fn look_up(names: &DnsNames) -> BTreeSet<String> {
     let resolver = match resolver(names.resolver) {
         Ok(resolver) => resolver,
         Err(error) => {
-            tracing::warn!(%error, "discovery: there is no resolver to ask");
+            tracing::warn!(%error, "discovery: failed to create a DNS resolver");
             return BTreeSet::new();
         }
     };
@@ -39,7 +39,7 @@ pub(super) async fn look_up(names: &DnsNames) -> BTreeSet<String> {
     found
 }
 
-/// Nothing is kept between questions: the point of asking again is to hear what changed.
+/// Creates a resolver without a cache, because repeated lookups exist to detect changes.
 fn resolver(server: Option<SocketAddr>) -> Result<TokioResolver, NetError> {
     let mut builder = match server {
         None => Resolver::builder_tokio()?,
@@ -58,7 +58,7 @@ fn resolver(server: Option<SocketAddr>) -> Result<TokioResolver, NetError> {
     builder.build()
 }
 
-/// A and AAAA records, each asked for by itself: one that fails must not hide the other.
+/// Queries A and AAAA records separately, so that one failure does not hide the other result.
 async fn addresses(resolver: &TokioResolver, name: &str) -> impl Iterator<Item = IpAddr> + use<> {
     let (four, six) =
         tokio::join!(records(resolver, name, RecordType::A), records(resolver, name, RecordType::AAAA));
@@ -69,7 +69,7 @@ async fn addresses(resolver: &TokioResolver, name: &str) -> impl Iterator<Item =
     })
 }
 
-/// The targets of SRV records; their names are resolved when they are dialled.
+/// Returns the targets of SRV records. Their names are resolved when they are dialled.
 async fn services(resolver: &TokioResolver, name: &str) -> Vec<String> {
     let records = records(resolver, name, RecordType::SRV).await;
     let target = |data: RData| match data {
@@ -88,11 +88,11 @@ async fn records(resolver: &TokioResolver, name: &str, kind: RecordType) -> Vec<
         Ok(Ok(lookup)) => lookup.answers().iter().map(|record| record.data.clone()).collect(),
         Ok(Err(error)) if error.is_no_records_found() => Vec::new(),
         Ok(Err(error)) => {
-            tracing::warn!(name, %kind, %error, "discovery: DNS gave no answer");
+            tracing::warn!(name, %kind, %error, "discovery: DNS lookup failed");
             Vec::new()
         }
         Err(_) => {
-            tracing::warn!(name, %kind, "discovery: DNS gave no answer in time");
+            tracing::warn!(name, %kind, "discovery: DNS lookup timed out");
             Vec::new()
         }
     }

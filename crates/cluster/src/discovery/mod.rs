@@ -1,8 +1,8 @@
-//! Where other nodes may be: a list, or names in DNS that are looked up again and again.
+//! Finds candidate peer addresses in a static list or by repeated DNS lookups.
 //!
-//! Discovery proposes addresses and nothing else: who listens there is for the handshake to say, and a member
-//! is never removed because a name no longer leads to it. So an answer that is stale, partial, empty, late or
-//! an error does no harm: what was found stays proposed for a while, and is asked for again.
+//! Discovery only proposes addresses. The handshake establishes which node listens there, and a member is never removed
+//! because a name no longer resolves to it. A stale, partial, empty, late or failed lookup is therefore harmless:
+//! earlier results stay proposed for a while, and the lookup is repeated.
 
 mod dns;
 
@@ -15,17 +15,17 @@ use std::{
 
 use tokio::time::Instant;
 
-/// How long a name's earlier answer stays proposed after DNS stopped giving it.
+/// The time for which an address stays proposed after DNS stops returning it.
 const STALE: Duration = Duration::from_mins(10);
-/// Most addresses that are proposed; a wrong name must not make a node dial the world.
+/// The maximum number of proposed addresses, so that a wrong name cannot cause unbounded connections.
 const MOST: usize = 64;
 
-/// How other nodes are found.
+/// The method for finding other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Discovery {
-    /// At these addresses, `host:port` each.
+    /// A list of `host:port` addresses.
     Static(Vec<String>),
-    /// Behind names in DNS.
+    /// DNS lookups.
     Dns(DnsNames),
 }
 
@@ -37,11 +37,11 @@ pub struct DnsNames {
     pub names: Vec<String>,
     /// The port behind A and AAAA records.
     pub port: u16,
-    /// Whom to ask; `None`: whom `/etc/resolv.conf` names.
+    /// The DNS server; `None` uses `/etc/resolv.conf`.
     pub resolver: Option<SocketAddr>,
 }
 
-/// Finds addresses. One a node.
+/// Finds peer addresses. Each node has one.
 #[derive(Debug)]
 pub(crate) struct Finder {
     discovery: Discovery,
@@ -53,7 +53,7 @@ impl Finder {
         Self { discovery, found: Mutex::default() }
     }
 
-    /// Addresses to try now, found anew where they are found in DNS.
+    /// Returns the addresses to try now, repeating the lookup if they come from DNS.
     pub(crate) async fn find(&self) -> Vec<String> {
         match &self.discovery {
             Discovery::Static(addresses) => self.merge(&addresses.iter().cloned().collect(), Instant::now()),
@@ -64,13 +64,13 @@ impl Finder {
         }
     }
 
-    /// Adds an address that an operator named.
+    /// Adds an address provided by an operator.
     pub(crate) fn add(&self, address: String) {
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         found.insert(address, Instant::now());
     }
 
-    /// What was just found, and what was found lately.
+    /// Merges a lookup result with the recent ones.
     fn merge(&self, answer: &BTreeSet<String>, now: Instant) -> Vec<String> {
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         let before: BTreeSet<String> = found.keys().cloned().collect();

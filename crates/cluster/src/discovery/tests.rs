@@ -1,4 +1,4 @@
-//! Discovery against a DNS server of our own.
+//! Tests discovery against a local DNS server.
 
 use std::{
     net::{Ipv4Addr, Ipv6Addr},
@@ -12,7 +12,7 @@ use tokio::net::UdpSocket;
 
 use super::*;
 
-/// How the server answers.
+/// The server's response behavior.
 #[derive(Clone, Copy)]
 #[repr(u8)]
 enum Mood {
@@ -25,7 +25,7 @@ enum Mood {
 
 const MOODS: [Mood; 5] = [Mood::Whole, Mood::Partial, Mood::Empty, Mood::ServFail, Mood::Silent];
 
-/// Knows `nodes.test` (A and AAAA) and `_peers._tcp.nodes.test` (SRV).
+/// Serves `nodes.test` (A and AAAA) and `_peers._tcp.nodes.test` (SRV).
 async fn serve(socket: UdpSocket, mood: Arc<AtomicU8>) {
     let mut question = [0_u8; 512];
     loop {

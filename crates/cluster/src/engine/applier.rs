@@ -1,4 +1,4 @@
-//! openraft's view of the state machine: applies what is committed, makes and installs snapshots.
+//! Implements openraft's state machine: applies committed entries, and builds and installs snapshots.
 
 use std::{io, sync::Arc};
 
@@ -23,7 +23,7 @@ use crate::{
     shared::Shared,
 };
 
-/// Entries after which those who wait for them hear of it at the latest.
+/// The maximum number of entries applied before waiters are woken.
 const AT_ONCE: usize = 64;
 
 /// Applies entries to the shared state.
@@ -34,12 +34,12 @@ pub(crate) struct Applier {
     growth: Arc<Growth>,
     applied: Option<LogId>,
     members: StoredMembership,
-    /// Told how many entries have been applied.
+    /// Publishes the number of applied entries.
     progress: watch::Sender<u64>,
 }
 
 impl Applier {
-    /// Over a state that stands where `meta` says.
+    /// Creates an applier for a state at the position in `meta`.
     pub(crate) fn new(
         shared: Arc<Shared>,
         snapshots: Snapshots,
@@ -51,7 +51,7 @@ impl Applier {
         Self { shared, snapshots, growth, applied, members, progress }
     }
 
-    /// How many entries have been applied, now and later.
+    /// Subscribes to the number of applied entries.
     pub(crate) fn progress(&self) -> watch::Receiver<u64> {
         self.progress.subscribe()
     }
@@ -92,7 +92,7 @@ impl RaftStateMachine<Types> for Applier {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
     {
-        // Whoever waits is woken once for all that are there.
+        // Wake waiters once per batch of ready entries.
         let mut ready = entries.ready_chunks(AT_ONCE);
         while let Some(entries) = ready.next().await {
             let mut answers = Vec::with_capacity(entries.len());
@@ -122,7 +122,7 @@ impl RaftStateMachine<Types> for Applier {
         let snapshots = self.snapshots.clone();
         let (head, state) = blocking(move || snapshots.adopt(&file)?.load()).await?;
         if head != Head::of(meta) {
-            return Err(damaged("the snapshot is another than was announced"));
+            return Err(damaged("the snapshot does not match its announced metadata"));
         }
         self.shared.install(state);
         self.applied = meta.last_log_id;
@@ -139,11 +139,11 @@ impl RaftStateMachine<Types> for Applier {
     }
 }
 
-/// Writes a state down while it moves on.
+/// Writes a snapshot while the state machine continues to apply entries.
 #[derive(Debug)]
 pub(crate) struct Builder {
     meta: SnapshotMeta,
-    /// Given away when it is written, so that nothing holds a slot that was.
+    /// Consumed by the write, so that slots are released as soon as they are saved.
     image: Option<Image>,
     snapshots: Snapshots,
 }
@@ -152,7 +152,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
     type SnapshotData = SnapshotFile;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let image = self.image.take().ok_or_else(|| io::Error::other("a builder makes one snapshot"))?;
+        let image = self.image.take().ok_or_else(|| io::Error::other("a snapshot builder can be used only once"))?;
         let (snapshots, head) = (self.snapshots.clone(), Head::of(&self.meta));
         let snapshot = blocking(move || snapshots.save(&head, image)).await?;
         Ok(Snapshot { meta: self.meta.clone(), snapshot })

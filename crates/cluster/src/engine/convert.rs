@@ -1,4 +1,4 @@
-//! Between openraft's messages and the ones on the wire; the one place where both are known.
+//! Converts between openraft's messages and the wire messages. No other module uses both.
 
 use std::io;
 
@@ -10,7 +10,7 @@ use openraft::raft::{
 use super::types::{LogEntry, Types};
 use crate::net::wire::{Append, AppendResult, Ballot, Transfer, Transferred, Voted, Word};
 
-/// A leader's entries, with its word where it has one to give.
+/// Converts an `AppendEntries` request to its wire form, with the leader's contact stamp if there is one.
 pub(crate) fn append(rpc: &AppendEntriesRequest<Types>, word: Option<Word>) -> io::Result<Append> {
     Ok(Append {
         vote: (&rpc.vote).into(),
@@ -21,7 +21,7 @@ pub(crate) fn append(rpc: &AppendEntriesRequest<Types>, word: Option<Word>) -> i
     })
 }
 
-/// What openraft is told of them at the other end.
+/// Converts a wire request to openraft's `AppendEntries` request.
 pub(crate) fn append_request(append: &Append) -> io::Result<AppendEntriesRequest<Types>> {
     Ok(AppendEntriesRequest {
         vote: append.vote.into(),
@@ -31,7 +31,7 @@ pub(crate) fn append_request(append: &Append) -> io::Result<AppendEntriesRequest
     })
 }
 
-/// openraft's answer to entries.
+/// Converts openraft's `AppendEntries` response to its wire form.
 pub(crate) fn append_result(response: &AppendEntriesResponse<Types>) -> AppendResult {
     match response {
         AppendEntriesResponse::Success => AppendResult::Success,
@@ -41,7 +41,7 @@ pub(crate) fn append_result(response: &AppendEntriesResponse<Types>) -> AppendRe
     }
 }
 
-/// The answer as openraft knows it.
+/// Converts a wire response to openraft's `AppendEntries` response.
 pub(crate) fn append_response(result: AppendResult) -> AppendEntriesResponse<Types> {
     match result {
         AppendResult::Success => AppendEntriesResponse::Success,

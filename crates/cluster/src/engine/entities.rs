@@ -1,5 +1,5 @@
-//! What members ask each other beside Raft: whether the other has applied an entry, whom the leader hears, for copies of
-//! documents, and whether the database answers there.
+//! Peer queries outside Raft: apply progress, peers that the leader cannot reach, cached documents and database
+//! availability.
 
 use std::{
     collections::BTreeSet,
@@ -30,44 +30,44 @@ use crate::{
     },
 };
 
-/// How long a peer may look for a copy.
+/// The timeout for a peer's cache lookup.
 const LOOK: Duration = Duration::from_millis(500);
-/// How long a peer waits at most for an entry on behalf of whoever asks.
+/// The maximum time for which a peer waits for an entry on behalf of the requesting node.
 const WAIT: Duration = Duration::from_secs(2);
 
-/// A question. Only ever grows at its end.
+/// A query to a peer. Variants may only be appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Question {
-    /// Answer when so many entries are applied there.
+    /// Asks the peer to respond once it has applied this many entries.
     Applied(u64),
-    /// The copy kept under these bytes.
+    /// Requests the cached document with this key.
     Copy(Vec<u8>),
-    /// Asked of the leader: which of these it has not heard for so many milliseconds.
+    /// Asks the leader which of these nodes have not responded for this many milliseconds.
     Silent(Vec<u64>, u64),
-    /// Whether the database answers there.
+    /// Asks whether the peer can reach the database.
     Rows,
 }
 
-/// An answer. Only ever grows at its end.
+/// The reply to a query. Variants may only be appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Answer {
-    /// Whether they are.
+    /// Whether the entries are applied.
     Applied(bool),
-    /// The copy, where there is one.
+    /// The cached document, if there is one.
     Copy(Option<Vec<u8>>),
-    /// Those that are silent; none, too, where another leads.
+    /// The unresponsive nodes; empty if the peer is not the leader.
     Silent(Vec<u64>),
-    /// Whether it does.
+    /// Whether the peer can reach the database.
     Rows(bool),
 }
 
-/// Where this node's copies are; whoever keeps them seals them.
+/// This node's disk cache, as served to peers. The implementation seals the documents.
 pub trait CopySource: Send + Sync + fmt::Debug + 'static {
-    /// The copy kept under these bytes.
+    /// Returns the cached document with this key.
     fn copy(&self, key: Vec<u8>) -> BoxFuture<'static, Option<Vec<u8>>>;
 }
 
-/// The answering side.
+/// Handles queries from peers.
 #[derive(Debug)]
 pub(crate) struct Entities {
     applied: watch::Receiver<u64>,
@@ -81,7 +81,7 @@ impl Entities {
         Self { applied, word, source: OnceLock::new(), rows: OnceLock::new() }
     }
 
-    /// Serves copies from there. Only the first source counts.
+    /// Sets the cache that is served to peers. Only the first call has an effect.
     pub(crate) fn serve(&self, source: Arc<dyn CopySource>) {
         drop(self.source.set(source));
     }
@@ -114,16 +114,18 @@ impl Entities {
 
 impl Copies for Entities {
     fn answer(&self, question: Vec<u8>) -> BoxFuture<'static, Vec<u8>> {
-        // What is not understood is answered with nothing.
+        // A query that cannot be decoded gets an empty reply.
         let Ok(question) = wire::decode(&question) else { return future::ready(Vec::new()).boxed() };
         self.reply(question).map(|answer| wire::encode(&answer).unwrap_or_default()).boxed()
     }
 }
 
 impl Engine {
-    /// Waits until all members have applied what is applied here. One that does not say so is waited for until whatever it
-    /// goes by is younger than that, which takes `silent`. Only where the leader has not heard it for so long either it
-    /// knows nothing any more: that this node cannot reach it proves nothing.
+    /// Waits until all members have applied what this node has applied.
+    ///
+    /// If a member does not confirm, waits for `silent`, after which any leader contact that it relies on is newer than
+    /// these entries. A member is skipped only if the leader has not heard from it for that long either: being
+    /// unreachable from this node does not prove that it has stopped serving.
     pub(crate) async fn applied_everywhere(&self, silent: Duration) {
         let Some(peers) = &self.proposer.peers else { return };
         let (count, began) = (*self.proposer.applied.borrow(), Instant::now());
@@ -141,7 +143,7 @@ impl Engine {
         }
     }
 
-    /// The copies that other members hold under these bytes.
+    /// Returns the documents that other members have cached under this key.
     pub(crate) async fn ask_copies(&self, key: Vec<u8>) -> Vec<Vec<u8>> {
         let answers = self.proposer.ask(&self.proposer.others(), &Question::Copy(key), LOOK).await;
         let copy = |(_, answer)| match answer {
@@ -151,14 +153,14 @@ impl Engine {
         answers.into_iter().filter_map(copy).collect()
     }
 
-    /// Serves this node's copies to other members.
+    /// Serves this node's cache to other members.
     pub(crate) fn serve_copies(&self, source: Arc<dyn CopySource>) {
         if let Some(entities) = &self.entities {
             entities.serve(source);
         }
     }
 
-    /// Tells other members whether that database answers here.
+    /// Lets other members query whether this node can reach the database.
     pub(crate) fn serve_rows(&self, rows: Arc<dyn Backing>) {
         if let Some(entities) = &self.entities {
             drop(entities.rows.set(rows));
@@ -167,7 +169,7 @@ impl Engine {
 }
 
 impl Proposer {
-    /// Has another member lead to whom the database answers, if there is one: to this node it does not.
+    /// Transfers leadership to a member that can reach the database, if there is one. Called when this node cannot.
     pub(crate) async fn lead_where_rows_are(&self) {
         let voters: BTreeSet<u64> =
             self.raft.metrics().borrow_watched().membership_config.membership().voter_ids().collect();
@@ -176,19 +178,19 @@ impl Proposer {
         let answers = self.ask(&others, &Question::Rows, LOOK).await;
         let reaches = answers.into_iter().find(|(_, answer)| matches!(answer, Answer::Rows(true)));
         let Some(id) = reaches.and_then(|(id, _)| id) else { return };
-        tracing::warn!(to = id, "the database is away for this node alone: the leadership is handed over");
+        tracing::warn!(to = id, "database is unavailable only from this node; transferring leadership");
         if let Err(error) = self.raft.trigger().transfer_leader(id).await {
-            tracing::warn!(%error, "the leadership was not handed over");
+            tracing::warn!(%error, "leadership transfer failed");
         }
     }
 
-    /// Which of these peers the leader has not heard for so long; none where it does not say.
+    /// Returns the peers that the leader has not heard from for `span`; none if the leader does not respond.
     async fn silent(&self, peers: Vec<u64>, span: Duration) -> Vec<u64> {
         let who = self.lead.borrow().who.clone();
         let leader = match who {
             Who::Here => return peers.into_iter().filter(|peer| self.word.is_silent(*peer, span)).collect(),
             Who::At(leader) => leader,
-            Who::Nobody | Who::Stopped => return Vec::new(),
+            Who::Unknown | Who::Stopped => return Vec::new(),
         };
         let millis = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         match self.ask(&[leader], &Question::Silent(peers, millis), LOOK).await.pop() {
@@ -205,7 +207,7 @@ impl Proposer {
         others.map(|(id, member)| Target::member(*id, member)).collect()
     }
 
-    /// Asks members at once; those that are silent are left out.
+    /// Queries members concurrently and omits those that do not respond.
     async fn ask(
         &self,
         targets: &[Target],
@@ -214,7 +216,7 @@ impl Proposer {
     ) -> Vec<(Option<u64>, Answer)> {
         let Some(peers) = &self.peers else { return Vec::new() };
         let Ok(question) = wire::encode(question) else { return Vec::new() };
-        let request = Request::Entities(question);
+        let request = Request::PeerQuery(question);
         let calls = targets.iter().map(|target| {
             let (id, call) = (target.id, peers.net.call(target, Lane::Bulk, &request, deadline));
             async move { (id, call.await) }
@@ -223,7 +225,7 @@ impl Proposer {
         answers
             .into_iter()
             .filter_map(|(id, answer)| match answer {
-                Ok(Response::Entities(bytes)) => Some((id, wire::decode(&bytes).ok()?)),
+                Ok(Response::PeerQuery(bytes)) => Some((id, wire::decode(&bytes).ok()?)),
                 _ => None,
             })
             .collect()

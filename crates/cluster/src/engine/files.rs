@@ -16,14 +16,14 @@ use crate::{
     machine::{State, skips::Skips},
 };
 
-/// What a data folder holds.
+/// The contents of a data folder.
 pub(crate) struct Opened {
     pub(crate) identity: Identity,
     pub(crate) snapshots: Snapshots,
     pub(crate) log: LogStore,
     pub(crate) meta: SnapshotMeta,
     pub(crate) state: State,
-    /// Entries that an operator told the nodes to pass over.
+    /// Entries that an operator marked to be skipped.
     pub(crate) skips: Skips,
 }
 
@@ -50,11 +50,11 @@ fn open_blocking(dir: &Path) -> Result<Opened, Error> {
     };
     let log = LogStore::open(&log_dir, lock).map_err(|error| of_file(&log_dir, error))?;
     if identity.is_formed && log.is_empty() {
-        let what = "the log is gone; a node must not go on under an id whose votes and entries are lost";
+        let what = "the log is missing; a node must not continue under an id whose votes and entries are lost";
         return Err(Error::Damaged { path: log_dir, what: what.to_owned() });
     }
     if log.purged() > meta.last_log_id {
-        let what = "the snapshot that the log builds on is gone";
+        let what = "the snapshot that the log depends on is missing";
         return Err(Error::Damaged { path: snapshot_dir, what: what.to_owned() });
     }
     identity.save(dir).map_err(Error::Storage)?;
@@ -62,7 +62,7 @@ fn open_blocking(dir: &Path) -> Result<Opened, Error> {
     Ok(Opened { identity, snapshots, log, meta, state, skips })
 }
 
-/// Damage is told from a disk that fails.
+/// Maps an I/O error, distinguishing corruption from a disk failure.
 fn of_file(path: &Path, error: io::Error) -> Error {
     match error.kind() {
         io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {

@@ -1,4 +1,4 @@
-//! The gate of a group whose members are given: whoever has the cluster's certificate is let in.
+//! Admission for a group with fixed members: any peer with a certificate of the cluster is admitted.
 
 use futures::{FutureExt, future, future::BoxFuture};
 
@@ -11,12 +11,12 @@ use crate::{
     versions,
 };
 
-/// See the module.
+/// Admits every authenticated peer.
 #[derive(Debug)]
 pub(crate) struct FixedGate(Hello);
 
 impl FixedGate {
-    /// The gate of that node.
+    /// Creates the admission check for this node.
     pub(crate) fn new(network: &NetworkSettings, identity: &Identity) -> Self {
         let id = match network.formation {
             Formation::Fixed { id, .. } => Some(id),

@@ -1,4 +1,4 @@
-//! Whom to tell what became of a write.
+//! Completion callbacks for log writes.
 
 use std::{io, time::Instant};
 
@@ -10,18 +10,18 @@ use crate::{
     lab::{self, Plant},
 };
 
-/// Whom to tell that a write is on disk.
+/// The receiver to notify when a write is on disk.
 pub(crate) enum Flushed {
-    /// openraft, of entries; with the moment they were handed over.
+    /// openraft's callback for appended entries, with the time of submission.
     Entries(IOFlushed<Types>, Instant),
-    /// Someone who waits.
+    /// A waiting task.
     Waiter(oneshot::Sender<io::Result<()>>),
-    /// Nobody any more.
+    /// No receiver.
     Nobody,
 }
 
 impl Flushed {
-    /// Tells openraft of entries that are handed over now.
+    /// Wraps openraft's callback for entries that are submitted now.
     pub(crate) fn entries(flushed: IOFlushed<Types>) -> Self {
         if lab::is_planted(Plant::AckBeforeFsync) {
             flushed.io_completed(Ok(()));
@@ -32,14 +32,14 @@ impl Flushed {
 }
 
 impl Flushed {
-    /// Tells whoever is to know.
+    /// Reports the result of the write.
     pub(crate) fn send(self, result: io::Result<()>) {
         match self {
             Self::Entries(flushed, since) => {
                 metrics::histogram!("keyraft_cluster_append_seconds").record(since.elapsed());
                 flushed.io_completed(result);
             }
-            // Whoever waited may have gone; the write stands.
+            // The waiter may be gone; the write is unaffected.
             Self::Waiter(waiter) => drop(waiter.send(result)),
             Self::Nobody => {}
         }

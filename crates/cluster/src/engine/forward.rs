@@ -1,4 +1,4 @@
-//! Entries on their way to the leader: whatever waits goes together, and several batches are under way.
+//! Forwards proposals to the leader in batches, several of which may be in flight.
 
 use std::sync::Arc;
 
@@ -15,14 +15,14 @@ use crate::{
     },
 };
 
-/// Entries of one batch.
+/// The maximum number of entries in a batch.
 const BATCH: usize = 512;
-/// Bytes of one batch, unless one entry alone is larger.
+/// The maximum size of a batch in bytes, unless a single entry is larger.
 const BATCH_BYTES: usize = 512 << 10;
-/// Batches under way; what comes meanwhile makes the next ones larger.
+/// The maximum number of batches in flight. Entries that arrive meanwhile make the next batches larger.
 const UNDER_WAY: usize = 16;
 
-/// Where entries are handed over. What waits is bounded by the commands in flight.
+/// The queue of entries to forward. Its length is bounded by the number of commands in flight.
 #[derive(Debug)]
 pub(crate) struct Forwarder {
     waiting: mpsc::UnboundedSender<Item>,
@@ -42,14 +42,14 @@ impl Drop for Forwarder {
 }
 
 impl Forwarder {
-    /// Forwards to whoever leads.
+    /// Starts forwarding to the current leader.
     pub(crate) fn start(net: Net, lead: watch::Receiver<Lead>, patience: std::time::Duration) -> Self {
         let (waiting, queue) = mpsc::unbounded_channel();
         let task = tokio::spawn(run(queue, net, lead, patience)).abort_handle();
         Self { waiting, task }
     }
 
-    /// Hands an encoded entry over and waits for its answer; `None`: nothing is known of it.
+    /// Forwards an encoded entry and waits for its result; `None` if the result is unknown.
     pub(crate) async fn ask(&self, entry: Vec<u8>) -> Option<Proposed> {
         let (answer, answered) = oneshot::channel();
         self.waiting.send(Item { entry, answer }).ok()?;
@@ -83,7 +83,7 @@ async fn run(
     }
 }
 
-/// Everything that waits, up to a batch's size, and the item that did not fit.
+/// Collects queued entries up to the batch limits, and also returns the item that did not fit.
 fn gather(first: Item, queue: &mut mpsc::UnboundedReceiver<Item>) -> (Vec<Item>, Option<Item>) {
     let mut bytes = first.entry.len();
     let mut batch = vec![first];
@@ -109,13 +109,13 @@ async fn hand_out(
     match call.await {
         Ok(Response::Proposed(proposed)) if proposed.len() == answers.len() => {
             for (answer, proposed) in answers.into_iter().zip(proposed) {
-                // Whoever asked may have asked elsewhere since.
+                // The caller may have retried with another leader since.
                 drop(answer.send(proposed));
             }
         }
-        Ok(_) => tracing::warn!("the leader answered something else"),
-        // The answers' ends go, and whoever waits asks again.
-        Err(error) => tracing::debug!(%error, "a batch was not answered"),
+        Ok(_) => tracing::warn!("unexpected response from the leader"),
+        // Dropping the senders makes the waiters retry.
+        Err(error) => tracing::debug!(%error, "failed to forward a batch to the leader"),
     }
     drop(permit);
 }

@@ -1,4 +1,4 @@
-//! Entries of a range of the log: those that are on disk alone are read when their turn comes.
+//! A range of log entries. Those that are only on disk are read lazily.
 
 use std::io;
 
@@ -6,21 +6,21 @@ use futures::{Stream, StreamExt as _, stream};
 
 use crate::engine::{applier::blocking, layout::Entry, stored::Place, types::LogEntry, wal::Files};
 
-/// Entries that are read from files at a time.
+/// The number of entries read from files at a time.
 const AT_ONCE: usize = 256;
 
-/// What the log has of a range.
+/// The log's entries in a range.
 pub(crate) struct Found {
-    /// Indexes and places of those on disk alone.
+    /// Indexes and locations of the entries that are only on disk.
     pub(crate) stored: Vec<(u64, Place)>,
-    /// What reads them.
+    /// The files that contain them.
     pub(crate) files: Option<Files>,
-    /// Those behind them, in memory.
+    /// The subsequent entries, which are in memory.
     pub(crate) here: Vec<Entry>,
 }
 
 impl Found {
-    /// All of them, one after the other: a start may have the whole log to apply, and decoded it is many times as large.
+    /// Streams all entries. At startup the range may be the whole log, which is many times larger when decoded.
     pub(crate) fn stream(self) -> impl Stream<Item = io::Result<LogEntry>> + Send {
         let Self { stored, files, here } = self;
         let batches: Vec<_> = stored.chunks(AT_ONCE).map(<[_]>::to_vec).collect();

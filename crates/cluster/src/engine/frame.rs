@@ -1,27 +1,27 @@
-//! Frames: how bytes lie on disk, so that damage is noticed and told from a write that was cut short.
+//! The on-disk frame format, which detects corruption and distinguishes it from a torn write.
 //!
-//! `length (4) · checksum of the length (4) · payload · checksum of the payload (4)`, big-endian, CRC-32.
-//! The length has a checksum of its own: a flipped bit in it must not look like the end of the file, or the
-//! entries behind it would be taken for a torn tail and dropped.
+//! `length (4) · checksum of the length (4) · payload · checksum of the payload (4)`, big-endian, CRC-32. The length
+//! has its own checksum: a flipped bit in it must not look like the end of the file, or the following entries would be
+//! dropped as a torn tail.
 
 use std::io::{self, Read, Write};
 
 use serde::{Serialize, de::DeserializeOwned};
 
-/// The version of all layouts in this room; the first byte of every payload.
+/// The version of all on-disk layouts in this crate; the first byte of every payload.
 pub(crate) const FORMAT: u8 = 2;
-/// The largest payload: a slot of a snapshot may be large, a garbled length must not be allocated.
+/// The maximum payload size. A snapshot slot may be large, but a corrupt length must not be allocated.
 const MAX: u32 = 1 << 30;
 
 /// Bytes before the payload.
 pub(crate) const HEAD: usize = 8;
 
-/// Encodes a value behind the format's version.
+/// Encodes a value, prefixed with the format version.
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
     postcard::to_extend(value, vec![FORMAT]).map_err(io::Error::other)
 }
 
-/// Decodes what [`encode`] made.
+/// Decodes the output of [`encode`].
 pub(crate) fn decode<T: DeserializeOwned>(payload: &[u8]) -> io::Result<T> {
     match payload.split_first() {
         Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|error| damaged(error.to_string())),
@@ -42,13 +42,13 @@ pub(crate) fn write<W: Write>(mut to: W, payload: &[u8]) -> io::Result<usize> {
     Ok(12 + payload.len())
 }
 
-/// Bytes of the frame that begins here, if its head is whole.
+/// Returns the size of the frame at the start of `from`, if its header is complete.
 pub(crate) fn size(from: &[u8]) -> Option<usize> {
     let length = read_length(&mut &*from).ok()?;
     Some(HEAD + length as usize + 4)
 }
 
-/// Reads a frame. An end of file within it is [`io::ErrorKind::UnexpectedEof`], damage is
+/// Reads a frame. A truncated frame is [`io::ErrorKind::UnexpectedEof`]; a corrupt one is
 /// [`io::ErrorKind::InvalidData`].
 pub(crate) fn read<R: Read>(mut from: R) -> io::Result<Vec<u8>> {
     let length = read_length(&mut from)?;
@@ -57,7 +57,7 @@ pub(crate) fn read<R: Read>(mut from: R) -> io::Result<Vec<u8>> {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
     if read_bytes(&mut from)? != crc32fast::hash(&payload).to_be_bytes() {
-        return Err(damaged("checksum of a record"));
+        return Err(damaged("record checksum mismatch"));
     }
     Ok(payload)
 }
@@ -65,7 +65,7 @@ pub(crate) fn read<R: Read>(mut from: R) -> io::Result<Vec<u8>> {
 fn read_length<R: Read>(from: &mut R) -> io::Result<u32> {
     let length: [u8; 4] = read_bytes(from)?;
     if read_bytes(from)? != crc32fast::hash(&length).to_be_bytes() {
-        return Err(damaged("checksum of a record's length"));
+        return Err(damaged("record length checksum mismatch"));
     }
     let length = u32::from_be_bytes(length);
     if length > MAX { Err(damaged("record too large")) } else { Ok(length) }
@@ -77,7 +77,7 @@ fn read_bytes<R: Read>(from: &mut R) -> io::Result<[u8; 4]> {
     Ok(bytes)
 }
 
-/// An error that says what is damaged.
+/// Creates an error that describes corrupt data.
 pub(crate) fn damaged(what: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.into())
 }

@@ -1,25 +1,25 @@
-//! How much the log has grown.
+//! Tracks the growth of the log.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::Notify;
 
-/// What whoever decides about snapshots must know.
+/// The log's growth since the last snapshot, which triggers the next one.
 #[derive(Debug, Default)]
 pub(crate) struct Growth {
-    /// Bytes written since the last snapshot was begun.
+    /// Bytes written since the last snapshot started.
     unsaved: AtomicU64,
-    /// Rung with every write.
+    /// Notified on every write.
     grown: Notify,
 }
 
 impl Growth {
-    /// Notes that a snapshot is begun.
+    /// Resets the counter when a snapshot starts.
     pub(crate) fn begin_snapshot(&self) {
         self.unsaved.store(0, Ordering::Relaxed);
     }
 
-    /// Bytes written since.
+    /// Returns the bytes written since the last snapshot started.
     pub(crate) fn unsaved(&self) -> u64 {
         self.unsaved.load(Ordering::Relaxed)
     }
@@ -29,7 +29,7 @@ impl Growth {
         self.grown.notified().await;
     }
 
-    /// Notes that so much was written.
+    /// Records a write of `bytes`.
     pub(crate) fn add(&self, bytes: u64) {
         self.unsaved.fetch_add(bytes, Ordering::Relaxed);
         self.grown.notify_one();

@@ -1,6 +1,6 @@
-//! What goes on beside commands: letting time pass, making snapshots, publishing numbers.
+//! Background tasks of the engine: advancing the log's clock, taking snapshots and publishing metrics.
 //!
-//! A quiet node writes nothing: a tick is proposed only while something is due.
+//! An idle node writes nothing: a tick is proposed only while something is due.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,14 +14,14 @@ use crate::{
     shared::as_f64,
 };
 
-/// How often it is looked whether something is due.
+/// The interval between checks for due work.
 const TICK: Duration = Duration::from_millis(500);
-/// How long after a snapshot was asked for it is asked for again.
+/// The delay before a snapshot is triggered again.
 const AGAIN: Duration = Duration::from_millis(200);
-/// How often numbers are published.
+/// The interval between metric updates.
 const PUBLISH: Duration = Duration::from_secs(5);
 
-/// Starts the tasks; each ends with its handle.
+/// Starts the tasks and returns their abort handles.
 pub(crate) fn start(
     proposer: &Arc<Proposer>,
     log: &LogStore,
@@ -36,8 +36,8 @@ pub(crate) fn start(
     ]
 }
 
-/// Lets time pass while anything is due, one entry after the other; and, as the leader, sees to it that the
-/// state's bound is as configured here.
+/// Proposes ticks one at a time while anything is due. On the leader, also keeps the replicated size limit equal to the
+/// configured one.
 async fn tick(proposer: Arc<Proposer>, bound: u64) {
     loop {
         tokio::time::sleep(TICK).await;
@@ -46,7 +46,7 @@ async fn tick(proposer: Arc<Proposer>, bound: u64) {
         }
         while is_due(&proposer) {
             if let Err(error) = proposer.propose(Body::Tick).await {
-                tracing::debug!(%error, "a tick was not answered");
+                tracing::debug!(%error, "failed to apply a tick");
                 break;
             }
         }
@@ -58,15 +58,15 @@ fn is_due(proposer: &Proposer) -> bool {
     proposer.leads() && proposer.shared.read().is_due(now)
 }
 
-/// Makes a snapshot when the log has grown by `least` bytes, or by the size of the last snapshot where that is
-/// more: so a large state is not written again and again.
+/// Takes a snapshot when the log has grown by `least` bytes or by the size of the last snapshot, whichever is larger,
+/// so that a large state is not rewritten too often.
 async fn save(proposer: Arc<Proposer>, log: LogStore, snapshots: Snapshots, least: u64) {
-    // A log that was found large at the start is due as well.
+    // A log that is already large at startup is due as well.
     let mut saved = size(&snapshots);
     loop {
         if log.unsaved() > least.max(saved) {
             if let Err(error) = make_snapshot(&proposer).await {
-                tracing::error!(%error, "no snapshot was made; the log keeps growing");
+                tracing::error!(%error, "snapshot failed; the log keeps growing");
             }
             saved = size(&snapshots);
         }
@@ -78,12 +78,12 @@ fn size(snapshots: &Snapshots) -> u64 {
     snapshots.current().and_then(|file| file.size().ok()).unwrap_or(0)
 }
 
-/// Has a snapshot made and waits until one is whole that holds all that is applied now.
+/// Triggers a snapshot and waits until one exists that covers everything applied so far.
 pub(crate) async fn make_snapshot(proposer: &Proposer) -> Result<(), Error> {
     let mut metrics = proposer.raft.metrics();
     let wanted = metrics.borrow_watched().last_applied;
     loop {
-        // Not heard while another is being made, which may hold less.
+        // The trigger is ignored while another snapshot is being built, which may cover less.
         proposer.raft.trigger().snapshot().await.map_err(|_| Error::Stopped)?;
         let is_made = async {
             while metrics.borrow_watched().snapshot < wanted {
@@ -97,7 +97,7 @@ pub(crate) async fn make_snapshot(proposer: &Proposer) -> Result<(), Error> {
     }
 }
 
-/// Publishes sizes and how far applying is behind.
+/// Publishes the state's size and the apply lag.
 async fn publish(proposer: Arc<Proposer>) {
     loop {
         proposer.shared.publish_usage();

@@ -1,8 +1,8 @@
-//! Who this disk is: a random incarnation, how often it was started, and its seat in the group.
+//! The identity of a data folder: a random incarnation, a boot counter and its member identity in the group.
 //!
-//! A Raft id belongs to one disk and is never used again for an empty one: openraft cannot see that votes and
-//! entries which it once acknowledged are gone. So an identity without its log is refused, and a seat is saved
-//! before anything is voted or written under its id.
+//! A Raft ID belongs to one disk and is never reused for an empty one, because openraft cannot detect that votes and
+//! entries which the node once acknowledged are gone. An identity without its log is therefore rejected, and a member
+//! identity is saved before any vote or entry is written under its ID.
 
 use std::{
     collections::BTreeMap,
@@ -20,38 +20,38 @@ const NAME: &str = "identity";
 /// The identity of a data folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
-    /// Random, made with the folder.
+    /// A random value, generated when the folder is created.
     pub(crate) incarnation: [u8; 16],
-    /// Starts so far, this one included.
+    /// The number of starts, including this one.
     pub(crate) boot: u64,
-    /// Its place in a group, once it has one; it keeps it for life.
+    /// Its identity in a group, which never changes once assigned.
     pub(crate) seat: Option<Seat>,
-    /// Whether it took part in the group, so that a log must be there.
+    /// Whether it has participated in the group, in which case a log must exist.
     pub(crate) is_formed: bool,
 }
 
-/// A place in a group.
+/// The identity of a member within a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Seat {
-    /// The cluster's name; empty for a group of one that no network reaches.
+    /// The cluster's name; empty for a standalone node without a network.
     pub(crate) cluster: String,
     /// The group's epoch, from 1.
     pub(crate) epoch: u64,
     /// The Raft id.
     pub(crate) id: u64,
-    /// With whom this node initialises the group; empty where it joins one, or is alone.
+    /// The members with which this node initialises the group; empty if it joins one or is standalone.
     pub(crate) founders: BTreeMap<u64, Member>,
 }
 
 impl Seat {
-    /// The seat of a node that is alone.
+    /// Returns the identity of a standalone node.
     pub(crate) fn alone() -> Self {
         Self { cluster: String::new(), epoch: 1, id: 1, founders: BTreeMap::new() }
     }
 }
 
 impl Identity {
-    /// Reads the identity, or makes the first, and counts this start. Blocking; not yet saved.
+    /// Reads or creates the identity and increments the boot counter, without saving it. Blocking.
     pub(crate) fn next(dir: &Path) -> io::Result<Self> {
         match Self::read(dir)? {
             Some(identity) => Ok(Self { boot: identity.boot + 1, ..identity }),
@@ -59,7 +59,7 @@ impl Identity {
         }
     }
 
-    /// Reads the identity as it was saved last. Blocking.
+    /// Reads the last saved identity. Blocking.
     pub(crate) fn read(dir: &Path) -> io::Result<Option<Self>> {
         match File::open(dir.join(NAME)) {
             Ok(file) => frame::decode(&frame::read(file)?).map(Some),
@@ -68,7 +68,7 @@ impl Identity {
         }
     }
 
-    /// Saves the identity, all of it or nothing. Blocking.
+    /// Saves the identity atomically. Blocking.
     pub(crate) fn save(&self, dir: &Path) -> io::Result<()> {
         let part = dir.join("identity.part");
         let mut file = File::create(&part)?;

@@ -1,4 +1,4 @@
-//! Receives a snapshot: piece by piece into a file of its own, checked as a whole before anything uses it.
+//! Receives a snapshot in chunks into a temporary file, and verifies the complete file before it is used.
 
 use std::{
     fs::File,
@@ -13,7 +13,7 @@ use super::{
 };
 use crate::net::wire::{Chunk, Received};
 
-/// The snapshot that is on its way; one at a time, a newer transfer replaces an older.
+/// The snapshot being received. There is one at a time; a newer transfer replaces an older one.
 #[derive(Debug)]
 pub(crate) struct Incoming {
     path: PathBuf,
@@ -28,25 +28,25 @@ struct Transfer {
     file: File,
 }
 
-/// What a piece led to.
+/// The result of receiving a chunk.
 #[derive(Debug)]
 pub(crate) enum Step {
-    /// The answer.
+    /// The response to send.
     Answer(Received),
-    /// All pieces are here, and the file is sound.
+    /// All chunks have arrived and the file is valid.
     Whole(SnapshotFile),
 }
 
 impl Incoming {
-    /// Receives into the folder of snapshots.
+    /// Creates a receiver that writes to the snapshot folder.
     pub(crate) fn new(snapshots: &Snapshots) -> Self {
         Self { path: snapshots.incoming(), current: None }
     }
 
-    /// Takes a piece.
+    /// Stores a chunk.
     ///
     /// # Errors
-    /// When the disk fails, or a piece or the whole is damaged: the transfer is forgotten.
+    /// If the disk fails, or a chunk or the complete file is corrupt. The transfer is discarded.
     pub(crate) async fn take(&mut self, chunk: Chunk) -> io::Result<Step> {
         let (path, mut transfer) = (self.path.clone(), self.current.take());
         let (transfer, step) = blocking(move || {
@@ -75,7 +75,7 @@ impl Transfer {
             return Ok(Step::Answer(Received::Restart));
         }
         if crc32fast::hash(&chunk.bytes) != chunk.checksum {
-            return Err(damaged("checksum of a piece of a snapshot"));
+            return Err(damaged("snapshot chunk checksum mismatch"));
         }
         self.file.write_all(&chunk.bytes)?;
         self.next = next;
@@ -99,7 +99,7 @@ mod tests {
         Chunk { vote, transfer, offset, total: 100, checksum, bytes: bytes.to_vec() }
     }
 
-    #[expect(clippy::needless_pass_by_value, reason = "made for what a call gives")]
+    #[expect(clippy::needless_pass_by_value, reason = "takes the result of a call")]
     fn answer(step: Step) -> Received {
         match step {
             Step::Answer(received) => received,

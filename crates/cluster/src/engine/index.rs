@@ -1,7 +1,7 @@
-//! The log in memory, as its records say.
+//! The in-memory index of the log, built from its records.
 //!
-//! What is replayed is checked here: no gap, no entry that does not follow its predecessor, and every file begins where
-//! the one before it ended.
+//! Replay is validated here: there is no gap, every entry follows its predecessor, and every file starts where the
+//! previous one ended.
 
 use std::{
     collections::VecDeque,
@@ -17,19 +17,19 @@ use crate::engine::{
     wal::Written,
 };
 
-/// Bytes at the end of the log that stay in memory, in whichever file: whoever follows closely reads them, and
-/// applying does.
+/// Bytes at the end of the log that stay in memory, whichever file they are in. Up-to-date followers and the state
+/// machine read them.
 const KEPT_BYTES: u64 = 1 << 20;
 
-/// The log in memory: its end with what it says, and before that where it lies on disk.
+/// The index of the log: the most recent entries in full, and the disk locations of the older ones.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Index {
     vote: Option<Vote>,
     purged: Option<LogId>,
     stored: Stored,
-    /// Those behind the stored ones, without gaps.
+    /// The entries after those in `stored`, without gaps.
     entries: VecDeque<Held>,
-    /// The last entry before the first file that is left, as its checkpoint says.
+    /// The last entry before the first remaining file, according to that file's checkpoint.
     before: Option<LogId>,
     has_records: bool,
 }
@@ -38,7 +38,7 @@ pub(crate) struct Index {
 #[derive(Clone, Debug)]
 struct Held {
     entry: Entry,
-    /// Where it lies on disk as well, if it is in a file.
+    /// Its location on disk, if it is in a file.
     place: Option<Place>,
 }
 
@@ -51,7 +51,7 @@ impl Index {
         self.purged.map(Into::into)
     }
 
-    /// The last entry, or the last that was purged.
+    /// Returns the ID of the last entry, or of the last purged one.
     pub(crate) fn last(&self) -> Option<types::LogId> {
         self.last_id().map(Into::into)
     }
@@ -61,7 +61,7 @@ impl Index {
         held.or_else(|| self.stored.last()).or_else(|| later(self.before, self.purged))
     }
 
-    /// The entries of a range that are in memory.
+    /// Returns the entries of a range that are in memory.
     pub(crate) fn entries(&self, range: &impl RangeBounds<u64>) -> impl Iterator<Item = &Entry> {
         let first = self.entries.front().map_or(0, |held| held.entry.id.index);
         let offset = |index: u64| usize::try_from(index.saturating_sub(first)).unwrap_or(usize::MAX);
@@ -70,14 +70,13 @@ impl Index {
         self.entries.range(from.min(to)..to).map(|held| &held.entry)
     }
 
-    /// Where the entries of a range lie that are on disk alone, with their indexes; they come before those in memory.
+    /// Returns the indexes and locations of a range's entries that are only on disk. They precede those in memory.
     pub(crate) fn stored(&self, range: &impl RangeBounds<u64>) -> Vec<(u64, Place)> {
         let (from, to) = ends(range);
         self.stored.between(from, to)
     }
 
-    /// Forgets what entries say that lie before an offset of the log, where they are in files that nothing is added
-    /// to and are known to be synced.
+    /// Drops the entries before a log offset from memory. They must be in closed files and known to be synced.
     pub(crate) fn release(&mut self, before: u64) {
         while let Some(Held { entry, place: Some(place) }) = self.entries.front()
             && place.end() <= before
@@ -87,7 +86,7 @@ impl Index {
         }
     }
 
-    /// The index of the first entry.
+    /// Returns the index of the first entry.
     fn first(&self) -> Option<u64> {
         self.stored.first().or_else(|| self.entries.front().map(|held| held.entry.id.index))
     }
@@ -128,10 +127,10 @@ impl Index {
         }
     }
 
-    /// Appends an entry that follows the last, and that lies at that place.
+    /// Appends the next entry together with its location on disk.
     pub(crate) fn append(&mut self, entry: Entry, place: Option<Place>) -> io::Result<()> {
         let index = entry.id.index;
-        // An empty log may begin anywhere: openraft begins at 0, a log behind a snapshot behind it.
+        // An empty log may start at any index: openraft starts at 0, and after a snapshot at the following index.
         if self.last_id().is_some_and(|last| last.index + 1 != index) {
             return Err(damaged(format!("entry {index} does not follow the one before it")));
         }
@@ -139,7 +138,7 @@ impl Index {
         Ok(())
     }
 
-    /// Checks that the log is whole once all of it has been replayed.
+    /// Checks that the log is complete after replay.
     pub(crate) fn check(&self) -> io::Result<()> {
         let is_whole = match (self.purged, self.first()) {
             (Some(purged), Some(first)) => purged.index + 1 == first,
@@ -149,7 +148,7 @@ impl Index {
         if is_whole { Ok(()) } else { Err(damaged("entries are missing between snapshot and log")) }
     }
 
-    /// Takes what lies there on disk.
+    /// Applies a record read from disk.
     pub(crate) fn replay(&mut self, written: Written, place: Place) -> io::Result<()> {
         match written {
             Written::Change(Record::Append(entry)) => {
@@ -159,7 +158,7 @@ impl Index {
             Written::Change(record) => self.record(&record)?,
             Written::Checkpoint(checkpoint) if self.has_records => {
                 if checkpoint != self.checkpoint() {
-                    return Err(damaged("a file does not begin where the one before it ended"));
+                    return Err(damaged("a log file does not start where the previous one ended"));
                 }
             }
             Written::Checkpoint(checkpoint) => {
@@ -172,13 +171,13 @@ impl Index {
         Ok(())
     }
 
-    /// Where the log stands.
+    /// Returns the current state of the log as a checkpoint.
     pub(crate) fn checkpoint(&self) -> Checkpoint {
         Checkpoint { vote: self.vote, purged: self.purged, last: self.last_id() }
     }
 }
 
-/// The first index of a range, and the first behind it.
+/// Returns the inclusive start and exclusive end of a range.
 fn ends(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let from = match range.start_bound() {
         Bound::Included(index) => *index,
@@ -193,8 +192,8 @@ fn ends(range: &impl RangeBounds<u64>) -> (u64, u64) {
     (from, to)
 }
 
-/// The offset before which entries need not be in memory, of a log that ends there, whose last file begins there, and
-/// that is synced up to there.
+/// Returns the offset before which entries may be dropped from memory, given the log's end, the start of its last file
+/// and the synced offset.
 pub(crate) fn releasable(end: u64, last_file: u64, synced: u64) -> u64 {
     end.saturating_sub(KEPT_BYTES).min(last_file).min(synced)
 }

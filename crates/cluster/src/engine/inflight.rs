@@ -1,4 +1,4 @@
-//! Numbers for commands, and which of them still wait for an answer.
+//! Assigns sequence numbers to commands and tracks those that await a response.
 
 use std::{
     collections::BTreeSet,
@@ -7,7 +7,7 @@ use std::{
 
 use crate::Error;
 
-/// Commands of one node that may wait for an answer at the same time; answers are kept for that many.
+/// The maximum number of commands in flight per node. The state machine retains that many responses.
 const MAX: usize = 16_384;
 
 /// The commands in flight.
@@ -20,21 +20,21 @@ struct Numbers {
     waiting: BTreeSet<u64>,
 }
 
-/// One command in flight; dropping it says that its answer arrived, or that nobody waits for it any more.
+/// One command in flight. Dropping it signals that the response arrived or is no longer awaited.
 #[derive(Debug)]
 pub(crate) struct Ticket<'a> {
     of: &'a Inflight,
-    /// The command's number.
+    /// The command's sequence number.
     pub(crate) sequence: u64,
-    /// The oldest number that waits.
+    /// The oldest sequence number in flight.
     pub(crate) oldest: u64,
 }
 
 impl Inflight {
-    /// A number for a command.
+    /// Assigns a sequence number to a command.
     ///
     /// # Errors
-    /// [`Error::Busy`] when too many wait.
+    /// [`Error::Busy`] if too many commands are in flight.
     pub(crate) fn begin(&self) -> Result<Ticket<'_>, Error> {
         let mut numbers = self.lock();
         if numbers.waiting.len() >= MAX {

@@ -1,7 +1,7 @@
-//! What lies on disk of openraft's notions: own types and the conversions, nowhere else.
+//! The on-disk representation of openraft's types, and all conversions to and from it.
 //!
-//! openraft's own types never reach the disk, because their layout moves between its versions. Enums here
-//! only grow at their end; a change to anything else needs a new `frame::FORMAT`.
+//! openraft's own types are never stored, because their layout changes between its versions. Enum variants may only be
+//! appended; any other change needs a new `frame::FORMAT`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,7 @@ use crate::{
     machine,
 };
 
-/// The place of an entry: its leader's term and id, and its index.
+/// The ID of a log entry: its leader's term and node ID, and its index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogId {
     pub(crate) term: u64,
@@ -35,16 +35,16 @@ pub(crate) struct Vote {
     pub(crate) committed: bool,
 }
 
-/// Voters (two sets while they change) and all nodes as `name@address`, or the name alone where a group has no
-/// network.
+/// The voters (two sets in a joint configuration) and all nodes as `name@address`, or only the name in a group without
+/// a network.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Membership {
     pub(crate) voters: Vec<BTreeSet<u64>>,
     pub(crate) nodes: BTreeMap<u64, String>,
 }
 
-/// An entry of the log: its place, and its body as bytes. The log in memory keeps them like this, a quarter of
-/// what the decoded commands would take.
+/// A log entry: its ID and its encoded body. Entries stay in this form in memory, at a quarter of the size of decoded
+/// commands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(crate) id: LogId,
@@ -60,20 +60,20 @@ impl RawBody {
         Ok(Self(frame::encode(body)?.into()))
     }
 
-    /// Of a change of the state.
+    /// Encodes a state machine entry.
     pub(crate) fn of_command(entry: &machine::Entry) -> io::Result<Self> {
         Self::of(&EntryBody::Apply(entry))
     }
 
-    /// The change of the state that it is.
+    /// Decodes the state machine entry.
     pub(crate) fn command(&self) -> io::Result<machine::Entry> {
         match frame::decode(&self.0)? {
             EntryBody::Apply(entry) => Ok(entry),
-            EntryBody::Blank | EntryBody::Members(_) => Err(damaged("an entry is not what it was taken for")),
+            EntryBody::Blank | EntryBody::Members(_) => Err(damaged("the log entry is not a command")),
         }
     }
 
-    /// Bytes of it.
+    /// Returns the size in bytes.
     pub(crate) fn size(&self) -> usize {
         self.0.len()
     }
@@ -111,14 +111,14 @@ impl Visitor<'_> for Bytes {
     }
 }
 
-/// What an entry holds.
+/// The payload of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum EntryBody<E = machine::Entry> {
-    /// A new leader's first.
+    /// The no-op entry with which a new leader starts its term.
     Blank,
-    /// A change of the state.
+    /// A state machine entry.
     Apply(E),
-    /// A change of the members.
+    /// A membership change.
     Members(Membership),
 }
 
@@ -127,15 +127,16 @@ pub(crate) enum EntryBody<E = machine::Entry> {
 pub(crate) enum Record {
     Append(Entry),
     Vote(Vote),
-    /// Everything behind is gone; `None`: everything.
+    /// Deletes all entries after this one; `None` deletes all.
     TruncateAfter(Option<LogId>),
     /// Everything up to here is in a snapshot.
     Purge(LogId),
-    /// Everything before that offset was synced when this was written: what cannot be read there was not left unfinished.
+    /// Everything before this offset was synced when this record was written, so unreadable data there is corruption
+    /// rather than a torn write.
     Synced(u64),
 }
 
-/// Where the log stood when a file of it was begun.
+/// The state of the log at the start of a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Checkpoint {
     pub(crate) vote: Option<Vote>,
@@ -218,7 +219,7 @@ impl TryFrom<&Entry> for LogEntry {
     fn try_from(entry: &Entry) -> io::Result<Self> {
         let payload = match frame::decode(&entry.body.0)? {
             EntryBody::Blank => Payload::Blank,
-            // Left as it is: it is decoded when it is applied.
+            // Stays encoded until it is applied.
             EntryBody::Apply(()) => Payload::Normal(Proposal(entry.body.clone())),
             EntryBody::Members(membership) => Payload::Membership(membership.try_into()?),
         };

@@ -1,4 +1,4 @@
-//! What happens when the leader changes: the new one's time begins, and everybody learns whom to ask.
+//! Handles leader changes: starts the new leader's clock and publishes the current leader.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +21,7 @@ use crate::{
     shared::Shared,
 };
 
-/// Follows openraft's word on who leads and who is in the group, until it stops.
+/// Follows openraft's reports of the leader and the membership until it stops.
 pub(crate) fn follow(
     raft: &Raft,
     shared: Arc<Shared>,
@@ -29,7 +29,7 @@ pub(crate) fn follow(
     net: Net,
     publish: watch::Sender<Lead>,
 ) -> impl Future<Output = ()> + Send + 'static + use<> {
-    // Only the channel: a handle in the task would keep a stopped engine alive.
+    // Capture only the channel: a Raft handle in the task would keep a stopped engine alive.
     let metrics = raft.server_metrics();
     async move { run(metrics, &shared, &word, &net, &publish).await }
 }
@@ -46,10 +46,10 @@ async fn run(mut metrics: Metrics, shared: &Shared, word: &Word, net: &Net, publ
         if seen.is_leader {
             word.lead(seen.lead.term, &seen.voters);
             if begun != Some(seen.lead.term) {
-                // Before anything is proposed in this term: its time may not begin at an old base.
+                // Must precede every proposal of this term, so that the leader's time does not start from a stale base.
                 shared.begin_leadership(!heard);
                 begun = Some(seen.lead.term);
-                tracing::info!(term = seen.lead.term, "this node leads");
+                tracing::info!(term = seen.lead.term, "this node is now the leader");
             }
         } else {
             word.follow();
@@ -69,7 +69,7 @@ async fn run(mut metrics: Metrics, shared: &Shared, word: &Word, net: &Net, publ
 
 type Metrics = WatchReceiverOf<Types, RaftServerMetrics<Types>>;
 
-/// What of the metrics matters here.
+/// The relevant part of openraft's server metrics.
 struct Seen {
     lead: Lead,
     is_leader: bool,
@@ -85,9 +85,9 @@ impl Seen {
             _ if is_leader => Who::Here,
             Some(id) if id != metrics.id => match membership.get_node(&id) {
                 Some(member) => Who::At(Target::member(id, member)),
-                None => Who::Nobody,
+                None => Who::Unknown,
             },
-            _ => Who::Nobody,
+            _ => Who::Unknown,
         };
         let peers = membership.nodes().filter(|(id, _)| **id != metrics.id);
         Self {

@@ -1,4 +1,5 @@
-//! The log: its last entries in memory, every change of it in the write-ahead log first. Acknowledged means synced.
+//! The Raft log store. Recent entries are in memory, and every change is synced to the write-ahead log before it is
+//! acknowledged.
 
 use std::{
     io,
@@ -30,7 +31,7 @@ pub(crate) struct LogStore {
 
 #[derive(Debug)]
 struct Inner {
-    /// Gone once the log is closed.
+    /// `None` once the log is closed.
     wal: Option<Wal>,
     index: Index,
 }
@@ -40,7 +41,7 @@ impl Inner {
         self.wal.as_mut().ok_or_else(closed)
     }
 
-    /// Hands over what was recorded, and begins a new file where this one is full.
+    /// Submits the pending records, and starts a new file if the current one is full.
     fn flush(&mut self, flushed: Flushed) -> io::Result<()> {
         let wal = self.wal.as_mut().ok_or_else(closed)?;
         wal.flush(flushed)?;
@@ -51,7 +52,7 @@ impl Inner {
         Ok(())
     }
 
-    /// What the log has of a range.
+    /// Returns the log's entries in a range.
     fn find(&self, range: &impl RangeBounds<u64>) -> io::Result<Found> {
         let stored = self.index.stored(range);
         let files = match &self.wal {
@@ -64,7 +65,7 @@ impl Inner {
 }
 
 impl LogStore {
-    /// Takes the folder for this process.
+    /// Locks the folder for this process.
     pub(crate) fn lock(dir: &Path) -> io::Result<Lock> {
         Lock::take(dir)
     }
@@ -84,17 +85,17 @@ impl LogStore {
         self.lock_inner().index.is_empty()
     }
 
-    /// The last entry that only a snapshot holds.
+    /// Returns the ID of the last purged entry, which only a snapshot holds.
     pub(crate) fn purged(&self) -> Option<LogId> {
         self.lock_inner().index.purged()
     }
 
-    /// The last entry, or the last that was purged.
+    /// Returns the ID of the last entry, or of the last purged one.
     pub(crate) fn last(&self) -> Option<LogId> {
         self.lock_inner().index.last()
     }
 
-    /// Writes a vote and an entry behind all others, and waits until both are on disk.
+    /// Writes a vote, appends an entry, and waits until both are on disk.
     pub(crate) async fn write_last(&self, vote: Vote, entry: LogEntry) -> io::Result<()> {
         self.write_record(Record::Vote((&vote).into()), Flushed::Nobody)?;
         let (flushed, done) = oneshot::channel();
@@ -102,7 +103,7 @@ impl LogStore {
         done.await.map_err(|_| io::Error::other("the log has stopped"))?
     }
 
-    /// Bytes written since the last snapshot was begun.
+    /// Returns the bytes written since the last snapshot started.
     pub(crate) fn unsaved(&self) -> u64 {
         self.growth.unsaved()
     }
@@ -112,12 +113,12 @@ impl LogStore {
         self.growth.grown().await;
     }
 
-    /// How much the log has grown.
+    /// Returns the tracker of the log's growth.
     pub(crate) fn growth(&self) -> Arc<Growth> {
         Arc::clone(&self.growth)
     }
 
-    /// Writes and syncs what is left, and gives the folder free. Blocking.
+    /// Writes and syncs the remaining records and unlocks the folder. Blocking.
     pub(crate) fn close(&self) -> io::Result<()> {
         match self.lock_inner().wal.take() {
             Some(mut wal) => wal.close(),

@@ -1,10 +1,12 @@
-//! From a command to a durable, applied entry; from files back to a state.
+//! Replicates commands as durable, applied log entries, and restores the state from files.
 //!
-//! The one place with openraft. A write is numbered where it is asked, brought to the leader (`proposer`,
-//! `forward`), stamped with the leader's time, proposed, synced on a majority, applied and answered. `network`
-//! and `serve` are the two ends of what nodes say to each other, `word` says how sure a node may be of what it
-//! knows, `reads` makes it sure. Opening reads identity, snapshot and log, and, where this node is the only
-//! voter, has it elect itself at once. Nothing is acknowledged before it is on disk.
+//! This module integrates openraft. A write gets a sequence number on the node that receives it and is forwarded to the
+//! leader (`proposer`, `forward`). There it is stamped with the leader's time, proposed, synced on a majority, applied
+//! and answered. Nothing is acknowledged before it is on disk.
+//!
+//! `network` and `serve` are the client and server sides of peer messages. `leader_contact` tracks whether the local
+//! state is current, and `reads` provides linearizable reads. Startup reads the identity, snapshot and log; a sole
+//! voter then elects itself immediately.
 
 mod applier;
 mod convert;
@@ -75,13 +77,13 @@ use crate::{
     versions,
 };
 
-/// How long a sole voter may take to lead and to catch up with its own log at the start.
+/// The time a sole voter may take at startup to become leader and apply its own log.
 const START_TIMEOUT: Duration = Duration::from_mins(1);
-/// Bytes of log that are worth a snapshot before stopping, so that the next start has less to replay.
+/// The log size in bytes above which a snapshot is taken at shutdown, so that the next start replays less.
 const SAVE_AT_STOP: u64 = 1 << 20;
-/// How long that may take.
+/// The timeout for that snapshot.
 const SAVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long handing the leadership over may take.
+/// The timeout for a leadership transfer.
 const HAND_OVER: Duration = Duration::from_secs(2);
 
 /// The engine of one node.
@@ -90,7 +92,7 @@ pub(crate) struct Engine {
     proposer: Arc<Proposer>,
     log: LogStore,
     tasks: Vec<AbortHandle>,
-    /// How many of them, from the first on, never end by themselves.
+    /// The number of leading elements of `tasks` that never finish by themselves.
     endless: usize,
     members: Option<Arc<Members>>,
     entities: Option<Arc<Entities>>,
@@ -106,8 +108,8 @@ impl Drop for Engine {
 }
 
 impl Engine {
-    /// Opens a data folder. A node that is alone serves when this returns; one of several serves as soon as a
-    /// majority has a leader.
+    /// Opens a data folder. A standalone node serves when this returns; a member of a group serves once a leader is
+    /// elected.
     pub(crate) async fn open(settings: Settings) -> Result<(Self, Arc<Shared>), Error> {
         let opened = files::open(settings.dir.clone()).await?;
         let (has, supports) = (opened.state.cluster_version, versions::supported());
@@ -212,31 +214,32 @@ impl Engine {
         Ok((Self { proposer, log, tasks, endless, members, entities: Some(entities) }, shared))
     }
 
-    /// The membership, where this node's group keeps it itself.
+    /// Returns the membership manager, unless the node is standalone or its members are fixed.
     pub(crate) fn members(&self) -> Option<&Arc<Members>> {
         self.members.as_ref()
     }
 
-    /// What proposes.
+    /// Returns the proposer.
     pub(crate) fn proposer(&self) -> &Arc<Proposer> {
         &self.proposer
     }
 
     /// Writes a command.
     pub(crate) fn write(&self, command: Command) -> BoxFuture<'_, Result<Outcome, Error>> {
-        // Boxed: otherwise every caller's future would be as large as openraft's, and its crate would compile that code.
+        // Boxed: otherwise every caller's future would be as large as openraft's, and its crate would compile that
+        // code.
         crate::spans::traced(
             "raft propose",
             Box::pin(self.proposer.propose(Body::Command(Box::new(command)))),
         )
     }
 
-    /// Waits until the state is known to hold every answered write.
+    /// Waits until the state is known to reflect every acknowledged write.
     pub(crate) async fn read(&self) -> Result<(), Error> {
         self.proposer.read().await
     }
 
-    /// Whether what this node says without asking is current.
+    /// Whether the local state is current without a read round.
     pub(crate) fn is_informed(&self) -> bool {
         self.proposer.is_informed()
     }
@@ -250,7 +253,7 @@ impl Engine {
         !has_ended && self.proposer.raft.metrics().borrow_watched().running_state.is_ok()
     }
 
-    /// How the engine is.
+    /// Returns the engine's metrics.
     pub(crate) fn metrics(&self) -> Metrics {
         let metrics = self.proposer.raft.metrics();
         let metrics = metrics.borrow_watched().clone();
@@ -266,8 +269,8 @@ impl Engine {
         }
     }
 
-    /// Hands the leadership to the voter that has most of the log, and waits until it leads. Nothing to do
-    /// where this node does not lead, or nobody else could.
+    /// Transfers leadership to the voter with the longest log and waits until it leads. Does nothing if this node is
+    /// not the leader or there is no other voter.
     pub(crate) async fn step_down(&self) {
         let Some(best) = self.best_successor() else { return };
         let mut lead = self.proposer.lead.clone();
@@ -278,7 +281,7 @@ impl Engine {
             Ok::<_, Error>(())
         };
         if !matches!(tokio::time::timeout(HAND_OVER, handed_over).await, Ok(Ok(()))) {
-            tracing::warn!("the leadership was not handed over; the others will notice");
+            tracing::warn!("leadership transfer failed; the other nodes will hold an election");
         }
     }
 
@@ -293,20 +296,20 @@ impl Engine {
         others.max_by_key(matched).filter(|_| metrics.state == ServerState::Leader)
     }
 
-    /// Stops, syncs, and gives the folder free.
+    /// Stops Raft, syncs the log and unlocks the folder.
     pub(crate) async fn shutdown(&self) -> Result<(), Error> {
         self.step_down().await;
         self.tasks.iter().for_each(AbortHandle::abort);
         if self.log.unsaved() > SAVE_AT_STOP {
             let save = housekeeping::make_snapshot(&self.proposer);
-            // Only the next start is slower without it.
+            // Without the snapshot, the next start is only slower.
             if !matches!(tokio::time::timeout(SAVE_TIMEOUT, save).await, Ok(Ok(()))) {
-                tracing::warn!("no snapshot was made before stopping");
+                tracing::warn!("failed to take a snapshot before shutdown");
             }
         }
-        // A task that failed to join has stopped as well; what matters is the log below.
+        // A task that failed to join has stopped too; only closing the log below matters.
         if let Err(error) = self.proposer.raft.shutdown().await {
-            tracing::warn!(%error, "raft did not stop in order");
+            tracing::warn!(%error, "raft did not shut down cleanly");
         }
         if let Some(peers) = &self.proposer.peers {
             peers.net.close();
@@ -319,29 +322,29 @@ impl Engine {
     }
 }
 
-/// Listens, so that peers find somebody before there is a Raft.
+/// Starts the listener, so that peers can reach this node before Raft is running.
 async fn listen(network: &NetworkSettings, timing: &Timing, server: &Arc<Server>) -> Result<Net, Error> {
     let settings = network.clone();
-    let identity = tokio::task::spawn_blocking(move || net::Identity::new(&settings)).await;
+    let identity = tokio::task::spawn_blocking(move || net::TlsIdentity::new(&settings)).await;
     let identity = identity.map_err(failed)?.map_err(|what| Error::Network(io::Error::other(what)))?;
     let listener = net::bind(network.listen).await.map_err(Error::Network)?;
     let server = Arc::clone(server);
     Ok(Net::new(Arc::new(Tcp::start(listener, Arc::new(identity), server, timing))))
 }
 
-/// What a node of a group is made of, beside log and state.
+/// The components of a group member, apart from its log and state.
 pub(crate) struct Parts {
     pub(crate) seat: Seat,
     pub(crate) boot: u64,
     pub(crate) net: Net,
     pub(crate) timing: Timing,
-    /// Entries kept behind a snapshot.
+    /// The number of entries retained before a snapshot.
     pub(crate) kept_entries: u64,
     /// Boot time in microseconds.
     pub(crate) clock: fn() -> i64,
 }
 
-/// Puts a node of a group together; the handle ends the task that follows its leader.
+/// Assembles a group member. The returned handle aborts the task that follows leader changes.
 pub(crate) async fn assemble<L>(
     parts: Parts,
     log: L,
@@ -371,20 +374,20 @@ where
     Ok((proposer, follow))
 }
 
-/// Forms a group of exactly these, unless this node's log says that it is formed.
+/// Initialises a group with exactly these members, unless this node's log is already initialised.
 pub(crate) async fn form(raft: &Raft, members: &BTreeMap<u64, Member>) -> Result<(), Error> {
     if raft.is_initialized().await.map_err(|_| Error::Stopped)? {
         return Ok(());
     }
     raft.initialize(members.clone()).await.or_else(|error| match error {
         RaftError::Fatal(_) => Err(Error::Stopped),
-        // A peer was faster, and its log has arrived here.
+        // A peer initialised first, and its log has arrived here.
         RaftError::APIError(openraft::error::InitializeError::NotAllowed(_)) => Ok(()),
         RaftError::APIError(error) => Err(failed(error)),
     })
 }
 
-/// Saves that this disk takes part in the group.
+/// Records on disk that this node participates in the group.
 async fn keep_seat(settings: &Settings, identity: &Identity, seat: &Seat) -> Result<(), Error> {
     if identity.is_formed && identity.seat.as_ref() == Some(seat) {
         return Ok(());
@@ -398,7 +401,7 @@ fn failed(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Error {
     Error::Storage(io::Error::other(error))
 }
 
-/// Has the sole voter lead, and waits until it has applied its own log.
+/// Makes the sole voter the leader and waits until it has applied its own log.
 async fn lead(raft: &Raft, id: u64) -> Result<(), Error> {
     let stopped = |_| Error::Stopped;
     if raft.is_initialized().await.map_err(stopped)? {
@@ -418,7 +421,7 @@ async fn lead(raft: &Raft, id: u64) -> Result<(), Error> {
     };
     raft.wait(Some(START_TIMEOUT)).metrics(serves, "leads and has applied its log").await.map_err(
         |error| {
-            tracing::error!(%error, "the group does not serve");
+            tracing::error!(%error, "the sole voter did not become ready");
             Error::NoQuorum
         },
     )?;
@@ -434,16 +437,16 @@ fn config(timing: &Timing, kept_entries: u64) -> Result<Arc<Config>, Error> {
         election_timeout_min: millis(timing.election_min),
         election_timeout_max: election_max,
         install_snapshot_timeout: millis(timing.lost),
-        // By bytes, see `housekeeping`: the size of entries varies a hundredfold.
+        // Snapshots are triggered by bytes (see `housekeeping`), because entry sizes vary a hundredfold.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: kept_entries,
         purge_batch_size: 1,
-        // A leader back from a restart may have lost what it had not synced: only an election may tell.
+        // A restarted leader may have lost unsynced entries, so it must win a new election.
         enable_leader_restore: Some(false),
         enable_pre_vote: Some(true),
-        // A leader that hears nobody must fall silent, or those who hear it never elect another.
+        // A leader that receives no responses must stop sending heartbeats, or its followers never elect another.
         quorum_loss_probe_interval: Some(2 * election_max),
-        // A peer that is back must not wait: sessions wait for it.
+        // Keep the backoff short, because sessions wait for a returning peer.
         backoff: format!("{heartbeat}ms {heartbeat}ms {}ms ..{election_max}ms", 2 * heartbeat),
         ..Config::default()
     };

@@ -1,8 +1,7 @@
-//! openraft's way to its peers: entries and votes over the Raft lane, snapshots over the bulk lane.
+//! Implements openraft's network: entries and votes use the Raft lane, snapshots the bulk lane.
 //!
-//! Entries are sent without waiting for the answers to those before them, in pieces that never hold a vote up
-//! for long; answers come back in order. A peer that cannot be reached is an error at once, and openraft backs
-//! off. A group of one has [`Nobody`] to talk to.
+//! Entries are pipelined and split into requests small enough not to delay a vote for long; responses arrive in order.
+//! An unreachable peer is an immediate error, and openraft backs off. A standalone node uses [`NoNetwork`].
 
 use std::{
     collections::BTreeMap,
@@ -39,13 +38,13 @@ use crate::{
     },
 };
 
-/// Requests with entries that may be on their way to one peer. Few, so that under load each carries many entries, which
-/// the peer syncs and acknowledges at once.
+/// The maximum number of `AppendEntries` requests in flight to one peer. It is small so that under load each carries
+/// many entries, which the peer syncs and acknowledges together.
 const WINDOW: usize = 4;
 /// Bytes of entries in one request, unless one entry alone is larger.
 const PIECE: usize = 512 << 10;
 
-/// Makes routes to peers.
+/// Creates routes to peers.
 #[derive(Clone, Debug)]
 pub(crate) struct Routes {
     pub(crate) net: Net,
@@ -54,11 +53,11 @@ pub(crate) struct Routes {
     pub(crate) kept: Arc<Kept>,
 }
 
-/// How much each peer said that it has on disk, by term.
+/// The last index that each peer acknowledged as on disk, with the term.
 ///
-/// openraft stops a leader whose follower denies an entry that it had acknowledged. That is right about a disk
-/// that was rolled back and wrong about requests that overtook each other on the way, and in neither case may
-/// one peer's trouble take the leader down: such a denial is an answer that was lost, and an alarm.
+/// openraft stops a leader whose follower rejects an entry that it had acknowledged. That is right for a disk that was
+/// rolled back and wrong for reordered requests, and in neither case may one peer take the leader down. Such a
+/// rejection is therefore treated as a lost response and raises an alarm.
 #[derive(Debug, Default)]
 pub(crate) struct Kept(Mutex<BTreeMap<u64, (u64, u64)>>);
 
@@ -67,7 +66,7 @@ impl Kept {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A peer has entries on disk up to there.
+    /// Records that a peer has entries on disk up to `upto`.
     fn note(&self, peer: u64, term: u64, upto: Option<LogId>) {
         if let Some(upto) = upto {
             let mut kept = self.lock();
@@ -76,7 +75,7 @@ impl Kept {
         }
     }
 
-    /// Whether a peer that said so in this term now denies having that entry.
+    /// Whether a peer now rejects an entry that it acknowledged in this term.
     fn is_denied(&self, peer: u64, term: u64, entry: Option<LogId>) -> bool {
         let kept = self.lock().get(&peer).copied();
         matches!((kept, entry), (Some((of, upto)), Some(entry)) if of == term && entry.index <= upto)
@@ -91,7 +90,7 @@ impl RaftNetworkFactory<Types> for Routes {
     }
 }
 
-/// The way to one peer.
+/// The route to one peer.
 #[derive(Clone, Debug)]
 pub(crate) struct Route {
     routes: Routes,
@@ -109,7 +108,7 @@ impl Route {
         self.routes.net.call(&self.target, lane, request, deadline)
     }
 
-    /// Sends entries; they are on their way, in order, when this returns.
+    /// Sends entries. They are queued in order by the time this returns.
     fn send(
         &self,
         rpc: &AppendEntriesRequest<Types>,
@@ -147,14 +146,14 @@ impl Route {
                             AppendResult::Partial(upto) => kept.note(id, term, upto),
                             AppendResult::Conflict if kept.is_denied(id, term, previous) => {
                                 metrics::counter!("keyraft_cluster_denied_entries_total").increment(1);
-                                tracing::warn!(peer = id, "a peer denies an entry that it had");
+                                tracing::warn!(peer = id, "a peer rejected an entry that it had acknowledged");
                                 return Err(rpc_error(CallError::Lost));
                             }
                             AppendResult::Conflict | AppendResult::HigherVote(_) => {}
                         }
                         return Ok(convert::append_response(result));
                     }
-                    // What went before has arrived.
+                    // The earlier parts have arrived.
                     _ if done.is_some() => {
                         return Ok(AppendEntriesResponse::PartialSuccess(done.map(Into::into)));
                     }
@@ -166,8 +165,8 @@ impl Route {
         }
     }
 
-    /// The same, with the answer as a stream wants it. What follows another request in its stream begins with
-    /// what that one ends with: a peer that does not have it was reached by the second before the first.
+    /// Like [`Self::send`], with the result in the form that a stream needs. A later request of a stream starts where
+    /// the previous one ends, so a conflict means that the two were reordered.
     fn send_streamed(
         &self,
         rpc: &AppendEntriesRequest<Types>,
@@ -179,7 +178,7 @@ impl Route {
         let answer = self.send(rpc);
         async move {
             match answer.await {
-                // Nor does a conflict at nothing make sense; openraft would survive neither.
+                // A conflict without a previous entry is invalid too; openraft survives neither case.
                 Ok(AppendEntriesResponse::Conflict) if !is_first || previous.is_none() => {
                     (Err(rpc_error(CallError::Lost)), true)
                 }
@@ -290,7 +289,7 @@ impl RaftNetworkV2<Types> for Route {
     }
 }
 
-/// Splits what would hold the lane up for too long.
+/// Splits a request that would block the lane for too long.
 fn pieces(mut append: Append) -> Vec<Append> {
     let mut pieces = Vec::new();
     let mut size = 0;
@@ -309,7 +308,7 @@ fn pieces(mut append: Append) -> Vec<Append> {
     pieces
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "made for map_err")]
+#[expect(clippy::needless_pass_by_value, reason = "used with map_err")]
 fn rpc_error(error: CallError) -> RPCError<Types> {
     match error {
         CallError::Lost | CallError::Garbled | CallError::TooLarge => {
@@ -321,7 +320,7 @@ fn rpc_error(error: CallError) -> RPCError<Types> {
     }
 }
 
-/// The network of a group of one: there is nobody to talk to.
+/// The network of a standalone node, which has no peers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Nobody;
 

@@ -1,4 +1,4 @@
-//! Rewriting the log of a node that is stopped, so that it becomes the only member of a new epoch.
+//! Rewrites the log of a stopped node so that it becomes the only member of a new epoch.
 
 use std::{
     collections::BTreeMap,
@@ -20,19 +20,19 @@ use crate::{
     },
 };
 
-/// A data folder, held.
+/// A locked data folder.
 pub(crate) struct Held {
     dir: PathBuf,
     opened: Opened,
 }
 
-/// What the rewritten log holds.
+/// A summary of the rewritten log.
 pub(crate) struct Rewritten {
     /// The last entry that the node held before.
     pub(crate) entries: u64,
 }
 
-/// Takes the folder of a stopped node.
+/// Locks the folder of a stopped node.
 pub(crate) fn lock(dir: &Path) -> io::Result<Lock> {
     LogStore::lock(&dir.join("log"))
 }
@@ -44,13 +44,13 @@ pub(crate) async fn rewrite(dir: PathBuf) -> Result<Held, Error> {
 }
 
 impl Held {
-    /// Whose folder it is.
+    /// Returns the folder's identity.
     pub(crate) fn identity(&self) -> &Identity {
         &self.opened.identity
     }
 
-    /// Makes that member the only one, by an entry behind all others and in a term above all others. Everything
-    /// before it is committed with it, as soon as the node has elected itself.
+    /// Makes this member the only one by appending a membership entry in a term above all others. All earlier entries
+    /// are committed with it once the node has elected itself.
     pub(crate) async fn sole(
         self,
         cluster: &str,

@@ -1,4 +1,4 @@
-//! Sends a snapshot: its file in pieces, each with a checksum, the next when the one before it is kept.
+//! Sends a snapshot file in checksummed chunks, each after the previous one is acknowledged.
 
 use std::{
     fs::File,
@@ -17,12 +17,12 @@ use crate::net::{
     wire::{Chunk, Received, Request, Response},
 };
 
-/// Bytes of one piece.
+/// The chunk size in bytes.
 const PIECE: usize = 1 << 20;
-/// How much longer than silence the last piece may take: the peer checks and installs the whole.
+/// The factor by which the last chunk's timeout is longer, because the peer verifies and installs the whole snapshot.
 const INSTALL: u32 = 30;
 
-/// Sends a file and waits until it is installed; the peer's vote, which may be higher than ours.
+/// Sends a file and waits until it is installed. Returns the peer's vote, which may be higher than this node's.
 pub(crate) async fn send(
     net: Net,
     to: Target,
@@ -30,7 +30,7 @@ pub(crate) async fn send(
     snapshot: SnapshotFile,
     patience: Duration,
 ) -> Result<types::Vote, CallError> {
-    // An open file stays what it is, even when the next snapshot takes its name.
+    // An open file keeps its contents even if the next snapshot replaces its name.
     let opened = blocking(move || {
         let file = File::open(&snapshot.0)?;
         let total = file.metadata()?.len();

@@ -1,8 +1,8 @@
-//! From a command to its answer: numbered here, proposed where the leader is, asked again until it is known.
+//! Proposes commands: assigns a sequence number, submits them to the leader, and retries until the outcome is known.
 //!
-//! A node that does not lead hands its entries to the leader, many at a time. Whatever happens on the way (a
-//! leader that dies, a connection that breaks, a batch that is late), the same command is asked again under the
-//! same number, and the state answers it once. Only the deadline, or silence from all leaders, ends that.
+//! A follower forwards its entries to the leader in batches. After any failure (a dead leader, a broken connection, a
+//! late batch), the command is retried under the same sequence number, and the state machine applies it once. Retries
+//! end only at the deadline or when leader contact is lost.
 
 use std::{sync::Arc, time::Duration};
 
@@ -32,12 +32,12 @@ use crate::{
     versions,
 };
 
-/// How long a write may take before it is given up as unknown.
+/// The time after which a write is abandoned with an unknown outcome.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long to wait before a command is asked again where nothing else says when.
+/// The default delay before a command is retried.
 const AGAIN: Duration = Duration::from_millis(20);
 
-/// Who leads, as the rest of the engine goes by it.
+/// The current leader, as seen by the rest of the engine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Lead {
     /// The term.
@@ -46,21 +46,21 @@ pub(crate) struct Lead {
     pub(crate) who: Who,
 }
 
-/// Where the leader is.
+/// The location of the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Who {
-    /// None is known.
+    /// No leader is known.
     #[default]
     Nobody,
-    /// It is this node, and its time has begun.
+    /// This node is the leader, and has started the leader's clock.
     Here,
-    /// It is a peer.
+    /// A peer is the leader.
     At(Target),
     /// The engine has stopped.
     Stopped,
 }
 
-/// What makes a group of several.
+/// The components that only a multi-node group has.
 #[derive(Debug)]
 pub(crate) struct Peers {
     pub(crate) net: Net,
@@ -68,7 +68,7 @@ pub(crate) struct Peers {
     pub(crate) rounds: Rounds,
 }
 
-/// What proposes: everything that writing needs, shared with the housekeeping.
+/// Proposes commands. Holds everything that writing needs, and is shared with the housekeeping tasks.
 #[derive(Debug)]
 pub(crate) struct Proposer {
     pub(crate) raft: Raft,
@@ -76,18 +76,18 @@ pub(crate) struct Proposer {
     pub(crate) inflight: Inflight,
     pub(crate) id: u64,
     pub(crate) boot: u64,
-    /// The epoch of this node's seat.
+    /// The epoch of this node's member identity.
     pub(crate) epoch: u64,
     pub(crate) word: Arc<Word>,
-    /// Who leads.
+    /// The current leader.
     pub(crate) lead: watch::Receiver<Lead>,
     /// Entries applied to the state.
     pub(crate) applied: watch::Receiver<u64>,
-    /// `None` where this node is alone.
+    /// `None` on a standalone node.
     pub(crate) peers: Option<Peers>,
 }
 
-/// What became of one attempt.
+/// The result of one attempt.
 enum Attempt {
     Answered(Outcome),
     Again,
@@ -98,7 +98,8 @@ impl Proposer {
     /// Proposes a body and waits until it has been applied.
     ///
     /// # Errors
-    /// [`Error::TooEarly`] before every member knows what is proposed; all others leave open whether it was applied.
+    /// [`Error::TooEarly`] if not every member supports the command yet. After any other error it may or may not have
+    /// been applied.
     pub(crate) async fn propose(&self, body: Body) -> Result<Outcome, Error> {
         let needed = versions::since(&body);
         if self.shared.read().cluster_version < needed {
@@ -107,7 +108,7 @@ impl Proposer {
         let begins = matches!(&body, Body::Command(command) if matches!(**command, Command::NewEpoch { .. }));
         let ticket = self.inflight.begin()?;
         let mut entry = Entry {
-            // Whoever proposes it says when.
+            // The leader sets the time when it proposes the entry.
             time: UnixMs(0),
             origin: self.id,
             boot: self.boot,
@@ -139,7 +140,7 @@ impl Proposer {
                 match now.who {
                     Who::Here => self.write_here(&mut entry).await,
                     Who::At(_) => forward(peers, &entry).await,
-                    Who::Nobody => std::future::pending().await,
+                    Who::Unknown => std::future::pending().await,
                     Who::Stopped => Attempt::Failed(Error::Stopped),
                 }
             };
@@ -152,7 +153,7 @@ impl Proposer {
                         if self.word.silence() >= super::word::SILENCE {
                             return Err(Error::NoQuorum);
                         }
-                        // Another leader, if there is one, is asked at once.
+                        // Retry immediately if the leader changes.
                         pause(&mut lead).await?;
                     }
                 },
@@ -175,15 +176,16 @@ impl Proposer {
         }
     }
 
-    /// Proposes what another node asks to have proposed, in one go; answers are encoded, in its order.
+    /// Proposes a batch of entries forwarded by another node, and returns the encoded results in order.
     pub(crate) async fn propose_for(&self, origin: u64, entries: Vec<Vec<u8>>) -> Vec<Proposed> {
         let count = entries.len();
         let mut answers = vec![Proposed::Again; count];
         let (mut places, mut proposals) = (Vec::with_capacity(count), Vec::with_capacity(count));
         for (place, bytes) in entries.iter().enumerate() {
             match frame::decode::<Entry>(bytes) {
-                // Nobody asks under another's name: his numbers would be used up.
-                // Nor is anything proposed that this node cannot read: it would stop all that cannot.
+                // A node may not propose under another node's ID, which would use up that node's sequence numbers.
+                // Entries that this node cannot decode are rejected too: they would stop every node that cannot decode
+                // them.
                 Ok(mut entry) if entry.origin == origin && is_known(&entry.body) => {
                     entry.time = self.shared.time.now();
                     if let Ok(proposal) = Proposal::new(&entry) {
@@ -211,13 +213,13 @@ impl Proposer {
         answers
     }
 
-    /// Whether the state is of this node's epoch. It is not after a recovery, until the log says that another begins:
-    /// before that a code would be taken that was redeemed in the last one.
+    /// Whether the state has reached this node's epoch. After a recovery it has not until the log starts the new epoch;
+    /// before that, a code redeemed in the old epoch would be accepted again.
     fn is_of_epoch(&self) -> bool {
         self.shared.epoch() >= self.epoch
     }
 
-    /// Waits until the state is of this node's epoch.
+    /// Waits until the state has reached this node's epoch.
     async fn epoch_begun(&self) -> Result<(), Error> {
         if self.is_of_epoch() {
             return Ok(());
@@ -229,7 +231,7 @@ impl Proposer {
         }
     }
 
-    /// Waits until the state holds every write that was answered before this was called.
+    /// Waits until the state reflects every write acknowledged before this call.
     pub(crate) async fn read(&self) -> Result<(), Error> {
         if self.is_sole_leader()? && self.knows_all() {
             return Ok(());
@@ -262,20 +264,20 @@ impl Proposer {
         })
     }
 
-    /// Whether this node leads and nobody else could. It may have yet to apply its own log.
+    /// Whether this node is the leader and the only voter. It may not have applied its own log yet.
     pub(crate) fn is_sole_leader(&self) -> Result<bool, Error> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         if metrics.running_state.is_err() {
             return Err(Error::Stopped);
         }
-        // Asked for every request; `voter_ids` would make a set of them each time.
+        // Runs for every request; `voter_ids` would build a set each time.
         let sets = metrics.membership_config.membership().get_joint_config();
         let is_sole = !sets.is_empty() && sets.iter().all(|voters| voters.iter().eq([&self.id]));
         Ok(is_sole && metrics.state == ServerState::Leader)
     }
 
-    /// Whether this node leads and knows enough to propose on its own account.
+    /// Whether this node is the leader and has caught up enough to propose commands of its own.
     pub(crate) fn leads(&self) -> bool {
         self.is_leader() && self.knows_all()
     }
@@ -287,13 +289,14 @@ impl Proposer {
         }
     }
 
-    /// Whether what this node says is current: it has the leader's word, no older than 1.5 s of boot time, and
-    /// has applied what was committed by then.
+    /// Whether the local state is current: the last leader contact is at most 1.5 s of boot time old, and everything
+    /// committed by then is applied.
     pub(crate) fn is_informed(&self) -> bool {
         if self.is_sole_leader().unwrap_or(false) {
             return self.knows_all();
         }
-        // One look at the word: whoever leads, or did until his engine stopped, is not held to what he had to know before.
+        // Read the contact only once. The commit index seen as a follower does not suffice for a node that is the
+        // leader, or was until its engine stopped.
         let Some((age, committed)) = self.word.newest() else { return false };
         let needed = committed.filter(|_| !self.is_leader()).or_else(|| self.first_of_term());
         age < super::word::SILENCE
@@ -301,14 +304,16 @@ impl Proposer {
             && needed.is_some_and(|needed| *self.applied.borrow() >= needed)
     }
 
-    /// Whether this node, which leads, has applied what was answered before it did: openraft calls it the leader while
-    /// the log of its last run is still being applied.
+    /// Whether this leader has applied everything acknowledged before its term. openraft reports it as leader while the
+    /// log of its previous run is still being applied.
     fn knows_all(&self) -> bool {
         self.is_of_epoch() && self.first_of_term().is_some()
     }
 
-    /// As [`Self::is_informed`], once what was committed by the newest word is applied: a word comes before the
-    /// entries that it speaks of. `false` as soon as there is no fresh word, and where that one grows too old first.
+    /// Like [`Self::has_recent_leader_contact`], but waits until the entries committed at the last contact are applied,
+    /// since the contact precedes them.
+    ///
+    /// Returns `false` as soon as there is no recent contact, or if that contact expires first.
     pub(crate) async fn informed(&self) -> bool {
         let (mut applied, mut lead) = (self.applied.clone(), self.lead.clone());
         let caught_up = async {
@@ -321,7 +326,7 @@ impl Proposer {
                 let is_open = tokio::select! {
                     changed = applied.changed() => changed.is_ok(),
                     changed = lead.changed() => changed.is_ok(),
-                    // What openraft says of itself follows what it did.
+                    // openraft's metrics lag behind its actions.
                     () = sleep(AGAIN) => true,
                 };
                 if !is_open {
@@ -333,7 +338,8 @@ impl Proposer {
         timeout(patience, caught_up).await.unwrap_or(false)
     }
 
-    /// Waits until this node has applied what was in its log when it began to lead; `false`: it leads no more.
+    /// Waits until this node has applied the log that it held when it became leader. Returns `false` if it loses
+    /// leadership first.
     pub(crate) async fn caught_up(&self) -> bool {
         while self.is_leader() {
             if self.first_of_term().is_some() {
@@ -344,12 +350,13 @@ impl Proposer {
         false
     }
 
-    /// How much a leader must have applied to know what its predecessors answered: its own first entry.
+    /// Returns the applied index once this leader has applied its own first entry, and with it everything that its
+    /// predecessors acknowledged.
     fn first_of_term(&self) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let applied = metrics.last_applied.as_ref()?;
-        // Not the term alone: a node of a higher id may take over within one.
+        // Comparing terms is not enough: a node with a higher ID may take over within a term.
         (applied.leader_id == metrics.vote.leader_id).then_some(applied.index)
     }
 }
@@ -358,10 +365,10 @@ fn is_known(body: &Body) -> bool {
     !matches!(body, Body::Unknown(bytes) if !lab::is_of_next(bytes))
 }
 
-/// Waits a moment, or for another leader.
+/// Waits briefly, or until the leader changes.
 async fn pause(lead: &mut watch::Receiver<Lead>) -> Result<(), Error> {
     match timeout(AGAIN, lead.changed()).await {
-        // Whoever said who leads has gone, and the engine with it.
+        // The sender is gone, so the engine has stopped.
         Ok(Err(_)) => Err(Error::Stopped),
         Ok(Ok(())) | Err(_) => Ok(()),
     }
@@ -373,12 +380,12 @@ async fn forward(peers: &Peers, entry: &Entry) -> Attempt {
         Some(Proposed::Applied(bytes)) => match frame::decode(&bytes) {
             Ok(outcome) => Attempt::Answered(outcome),
             Err(error) => {
-                tracing::error!(%error, "the leader's answer cannot be read by this version");
+                tracing::error!(%error, "this version cannot decode the leader's response");
                 Attempt::Again
             }
         },
         Some(Proposed::Unreadable) => {
-            tracing::error!("the leader's version cannot read a command of this version");
+            tracing::error!("the leader's version cannot decode a command of this version");
             Attempt::Again
         }
         Some(Proposed::Again) | None => Attempt::Again,

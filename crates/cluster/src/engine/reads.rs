@@ -1,8 +1,7 @@
-//! Reads that see everything answered before them, by the leader's read index; who reads at the same time
-//! shares one round.
+//! Linearizable reads through the leader's read index. Concurrent reads share one round.
 //!
-//! The leader asks a majority whether it still leads (no clock is trusted for that), a follower asks the
-//! leader. A round that has begun is of no use to whoever comes later: he waits for the next.
+//! The leader confirms its leadership with a majority, without trusting any clock; a follower asks the leader. A read
+//! that arrives after a round has started waits for the next one.
 
 use std::{
     sync::{Arc, OnceLock, Weak},
@@ -24,10 +23,10 @@ use crate::{
     },
 };
 
-/// How long a round may take.
+/// The timeout of a round.
 const ROUND: Duration = Duration::from_secs(1);
 
-/// Where readers wait for a round.
+/// The queue of reads that wait for a round.
 #[derive(Debug)]
 pub(crate) struct Rounds {
     waiting: mpsc::UnboundedSender<oneshot::Sender<Option<u64>>>,
@@ -42,7 +41,7 @@ impl Drop for Rounds {
 }
 
 impl Rounds {
-    /// Begins; [`Rounds::serve`] says for whom.
+    /// Starts the task; [`ReadRounds::serve`] connects it to a proposer.
     pub(crate) fn start() -> Self {
         let (waiting, queue) = mpsc::unbounded_channel();
         let asks = Arc::<OnceLock<_>>::default();
@@ -50,13 +49,13 @@ impl Rounds {
         Self { waiting, asks, task }
     }
 
-    /// Asks on that one's behalf.
+    /// Sets the proposer for which rounds are run.
     pub(crate) fn serve(&self, proposer: &Arc<Proposer>) {
-        // It is set once, by whoever made both.
+        // Set once, during assembly.
         drop(self.asks.set(Arc::downgrade(proposer)));
     }
 
-    /// The number of entries that must be applied; `None`: it is not known now.
+    /// Waits for the next round and returns the number of entries that must be applied; `None` if the round failed.
     pub(crate) async fn join(&self) -> Option<u64> {
         let (answer, answered) = oneshot::channel();
         self.waiting.send(answer).ok()?;
@@ -98,6 +97,6 @@ async fn ask(proposer: &Proposer) -> Option<u64> {
                 _ => None,
             }
         }
-        Who::Nobody | Who::Stopped => None,
+        Who::Unknown | Who::Stopped => None,
     }
 }

@@ -1,5 +1,5 @@
-//! Answers peers: Raft's own messages, snapshots, forwarded commands, read indexes; and passes on what belongs
-//! to the membership and to copies of documents.
+//! Handles peer requests: Raft messages, snapshots, forwarded commands and read indexes. Delegates membership requests
+//! and peer queries.
 
 use std::{
     fmt,
@@ -22,31 +22,31 @@ use crate::{
     },
 };
 
-/// Who this node is, and whom it lets in.
+/// Identifies this node to peers and decides which peers are admitted.
 pub(crate) trait Gate: fmt::Debug + Send + Sync + 'static {
-    /// What this node says of itself.
+    /// Returns this node's handshake message.
     fn hello(&self) -> Hello;
 
-    /// Whether a peer that said this of itself may talk to this node.
+    /// Checks whether the peer that sent this handshake message may connect.
     ///
     /// # Errors
-    /// Why it may not.
+    /// The reason for the rejection.
     fn admit(&self, peer: &Hello) -> Result<(), Refusal>;
 
-    /// Where a member was found that does not answer where it was last known to be.
+    /// Returns the address at which discovery found a member that is unreachable at its recorded address.
     fn place(&self, id: u64) -> Option<String>;
 
-    /// Answers a question of the membership.
+    /// Handles a membership request.
     fn members(&self, from: Hello, question: Vec<u8>) -> BoxFuture<'static, Vec<u8>>;
 }
 
-/// Answers questions about copies of documents.
+/// Handles peer queries, such as those for cached documents.
 pub(crate) trait Copies: fmt::Debug + Send + Sync + 'static {
-    /// Answers one.
+    /// Handles one encoded query.
     fn answer(&self, question: Vec<u8>) -> BoxFuture<'static, Vec<u8>>;
 }
 
-/// The answering side of a node. It listens before there is a Raft, and refuses until then.
+/// The server side of a node. It listens before Raft is running and rejects requests until then.
 #[derive(Debug)]
 pub(crate) struct Server {
     gate: Arc<dyn Gate>,
@@ -56,19 +56,19 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// A server that has nothing to serve yet.
+    /// Creates a server that has no node to serve yet.
     pub(crate) fn new(gate: Arc<dyn Gate>, incoming: Incoming) -> Self {
         let incoming = Arc::new(Mutex::new(incoming));
         Self { gate, node: OnceLock::new(), incoming, copies: OnceLock::new() }
     }
 
-    /// Serves that node from here on.
+    /// Starts serving requests for this node.
     pub(crate) fn serve(&self, node: &Arc<Proposer>) {
-        // It is set once, by whoever made both.
+        // Set once, during assembly.
         drop(self.node.set(Arc::downgrade(node)));
     }
 
-    /// Answers questions about documents from those copies.
+    /// Sets the handler for peer queries.
     pub(crate) fn set_copies(&self, copies: Arc<dyn Copies>) {
         drop(self.copies.set(copies));
     }
@@ -78,7 +78,7 @@ impl Server {
             Request::Append(request) => match convert::append_request(&request) {
                 Ok(rpc) => append(node, rpc, request.word).boxed(),
                 Err(error) => {
-                    tracing::error!(%error, "the leader's entries cannot be read by this version");
+                    tracing::error!(%error, "this version cannot decode the leader's entries");
                     refuse(Refusal::Unknown)
                 }
             },
@@ -149,8 +149,8 @@ async fn append(
     word: Option<Word>,
 ) -> Response {
     let committed = entries(rpc.leader_commit.as_ref());
-    // Before it has committed an entry of its own, a leader does not know what its predecessors had committed, and its
-    // word would call a node current that is behind what they answered.
+    // Until it has committed an entry of its own, a leader does not know what its predecessors committed. Counting this
+    // as leader contact would mark a node as current that lacks acknowledged writes.
     let knows = rpc.leader_commit.as_ref().is_some_and(|last| last.leader_id == rpc.vote.leader_id);
     let Ok(response) = node.raft.append_entries(rpc).await else {
         return Response::Refused(Refusal::Stopped);
@@ -180,21 +180,21 @@ async fn pre_vote(node: Arc<Proposer>, ballot: Ballot) -> Response {
 }
 
 async fn snapshot(node: Arc<Proposer>, incoming: Arc<Mutex<Incoming>>, chunk: Chunk) -> Response {
-    // Held until the whole is installed: a second transfer would write into the same file.
+    // Held until the snapshot is installed, because a second transfer would write to the same file.
     let mut incoming = incoming.lock().await;
     let vote = chunk.vote;
     let file = match incoming.take(chunk).await {
         Ok(Step::Answer(received)) => return Response::Snapshot(received),
         Ok(Step::Whole(file)) => file,
         Err(error) => {
-            tracing::error!(%error, "a piece of a snapshot was not kept");
+            tracing::error!(%error, "failed to store a snapshot chunk");
             return Response::Snapshot(Received::Restart);
         }
     };
     let meta = match super::applier::blocking(move || Ok((file.head()?.meta()?, file))).await {
         Ok((meta, file)) => Snapshot { meta, snapshot: file },
         Err(error) => {
-            tracing::error!(%error, "a snapshot was not understood");
+            tracing::error!(%error, "failed to decode a snapshot");
             return Response::Snapshot(Received::Restart);
         }
     };
@@ -204,7 +204,7 @@ async fn snapshot(node: Arc<Proposer>, incoming: Arc<Mutex<Incoming>>, chunk: Ch
     }
 }
 
-/// The number of entries up to an id.
+/// Returns the number of entries up to and including a log ID.
 pub(crate) fn entries(last: Option<&LogId>) -> u64 {
     last.map_or(0, |id| id.index + 1)
 }

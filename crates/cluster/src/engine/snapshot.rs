@@ -1,8 +1,8 @@
 //! Snapshots: the state in a file, slot by slot.
 //!
-//! `magic · frame of the head · one frame per slot that holds anything · frame of the foot`. A snapshot in
-//! the making shares the slots with the state, so that applying goes on; only slots that are written before they
-//! were saved exist twice. A file gets its name when it is whole and synced; what is damaged is never half used.
+//! `magic · header frame · one frame per non-empty slot · footer frame`. A snapshot in progress shares its slots with
+//! the state, so applying continues; only slots that change before they are saved are copied. A file gets its final
+//! name once it is complete and synced, and a corrupt file is never partially used.
 
 use std::{
     fs::{self, File},
@@ -27,7 +27,7 @@ use crate::{
 const MAGIC: &[u8; 8] = b"KRSNAP\x00\x01";
 const NAME: &str = "state.snapshot";
 
-/// What a snapshot says of itself.
+/// The metadata of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
     pub(crate) last: Option<LogId>,
@@ -35,29 +35,29 @@ pub(crate) struct Head {
     pub(crate) members: Membership,
 }
 
-/// The end of a snapshot: without it, a file was cut short.
+/// The end of a snapshot. A file without it is truncated.
 #[derive(Debug, Serialize, Deserialize)]
 struct Foot {
     slots: u32,
 }
 
-/// A whole snapshot on disk; what openraft passes around.
+/// A complete snapshot on disk, which openraft passes around as the snapshot data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SnapshotFile(pub(crate) PathBuf);
 
-/// The folder of snapshots; it holds at most one whole one.
+/// The snapshot folder, which holds at most one complete snapshot.
 #[derive(Clone, Debug)]
 pub(crate) struct Snapshots {
     dir: PathBuf,
 }
 
 impl Snapshots {
-    /// Over a folder that exists.
+    /// Wraps an existing folder.
     pub(crate) fn new(dir: PathBuf) -> Self {
         Self { dir }
     }
 
-    /// The current snapshot's file, if there is one.
+    /// Returns the current snapshot's file, if there is one.
     pub(crate) fn current(&self) -> Option<SnapshotFile> {
         let path = self.dir.join(NAME);
         path.exists().then_some(SnapshotFile(path))
@@ -68,12 +68,12 @@ impl Snapshots {
         self.replace(|file| write(file, head, image))
     }
 
-    /// Where a snapshot that comes from a peer is put together.
+    /// Returns the path at which a snapshot from a peer is assembled.
     pub(crate) fn incoming(&self) -> PathBuf {
         self.dir.join("incoming.part")
     }
 
-    /// Takes over a snapshot that came from elsewhere. Blocking.
+    /// Makes a received snapshot the current one. Blocking.
     pub(crate) fn adopt(&self, from: &SnapshotFile) -> io::Result<SnapshotFile> {
         if self.current().as_ref() == Some(from) {
             return Ok(from.clone());
@@ -100,7 +100,7 @@ impl Snapshots {
 }
 
 impl SnapshotFile {
-    /// Reads what the snapshot says of itself. Blocking.
+    /// Reads the snapshot's header. Blocking.
     pub(crate) fn head(&self) -> io::Result<Head> {
         read_head(&mut self.open()?)
     }
@@ -138,7 +138,7 @@ impl SnapshotFile {
         }
     }
 
-    /// The size in bytes.
+    /// Returns the size in bytes.
     pub(crate) fn size(&self) -> io::Result<u64> {
         Ok(fs::metadata(&self.0)?.len())
     }
@@ -148,7 +148,7 @@ impl SnapshotFile {
     }
 }
 
-/// What follows the head.
+/// A frame after the header.
 #[expect(clippy::large_enum_variant, reason = "one at a time, on its way to or from a file")]
 #[derive(Serialize, Deserialize)]
 enum Part {
@@ -178,7 +178,7 @@ fn read_head(from: &mut BufReader<File>) -> io::Result<Head> {
     frame::decode(&whole(frame::read(from))?)
 }
 
-/// A whole file is expected: its end is damage here, not a torn tail.
+/// Treats an unexpected end of file as corruption rather than a torn tail, because snapshots are complete.
 fn whole(read: io::Result<Vec<u8>>) -> io::Result<Vec<u8>> {
     read.map_err(|error| match error.kind() {
         io::ErrorKind::UnexpectedEof => damaged("cut short"),
@@ -187,14 +187,14 @@ fn whole(read: io::Result<Vec<u8>>) -> io::Result<Vec<u8>> {
 }
 
 impl Head {
-    /// The head as openraft knows it.
+    /// Converts the header to openraft's metadata.
     pub(crate) fn meta(self) -> io::Result<SnapshotMeta> {
         let at = self.members_at.map(Into::into);
         let members = openraft::StoredMembership::new(at, self.members.try_into()?);
         Ok(SnapshotMeta { last_log_id: self.last.map(Into::into), last_membership: members })
     }
 
-    /// From what openraft knows.
+    /// Creates a header from openraft's metadata.
     pub(crate) fn of(meta: &SnapshotMeta) -> Self {
         Self {
             last: meta.last_log_id.as_ref().map(Into::into),
@@ -204,7 +204,7 @@ impl Head {
     }
 }
 
-/// A folder made durable: it and its entry in its parent.
+/// Creates a folder and syncs both it and its entry in the parent.
 pub(crate) fn make_dir(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());

@@ -1,7 +1,7 @@
-//! Entries of the log that are no longer in memory: where in its files each of them lies.
+//! The file locations of log entries that are no longer in memory.
 //!
-//! A log grows to the size of a snapshot before it is cut, and hardly anybody reads what is behind its end: a node
-//! that starts, a follower that was away. So that part costs 16 bytes an entry here, and a read of the file there.
+//! A log grows to the size of a snapshot before it is purged, and its older entries are rarely read: only at startup or
+//! for a lagging follower. They therefore cost 16 bytes each here, and a file read when needed.
 
 use std::{collections::VecDeque, io};
 
@@ -11,19 +11,19 @@ use crate::engine::{
     wal::{Files, Written},
 };
 
-/// Where a record lies: offsets are those of the whole log.
+/// The location of a record. Offsets are relative to the whole log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
-    /// Where its file begins.
+    /// The offset at which its file starts.
     pub(crate) file: u64,
-    /// Where it begins.
+    /// The offset at which it starts.
     pub(crate) start: u64,
-    /// Bytes of it; a command is bounded far below 4 GiB.
+    /// Its size in bytes. Commands are limited to far below 4 GiB.
     pub(crate) size: u32,
 }
 
 impl Place {
-    /// Where it ends.
+    /// Returns the offset at which it ends.
     pub(crate) fn end(&self) -> u64 {
         self.start + u64::from(self.size)
     }
@@ -37,21 +37,21 @@ impl Place {
     }
 }
 
-/// See the head of this file. Without gaps.
+/// The locations of a contiguous range of entries.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Stored {
-    /// The index of the first.
+    /// The index of the first entry.
     first: u64,
-    /// Start and size of each.
+    /// The start and size of each entry.
     places: VecDeque<(u64, u32)>,
-    /// Where files begin that hold some of them.
+    /// The start offsets of the files that hold them.
     files: VecDeque<u64>,
-    /// From which index on which term and leader: they change with elections alone.
+    /// The first index, term and leader of each run of entries. These change only with elections.
     leaders: VecDeque<(u64, u64, u64)>,
 }
 
 impl Stored {
-    /// Adds the entry that follows.
+    /// Appends the next entry.
     pub(crate) fn push(&mut self, id: LogId, place: Place) {
         if self.places.is_empty() {
             *self = Self { first: id.index, ..Self::default() };
@@ -65,19 +65,19 @@ impl Stored {
         self.places.push_back((place.start, place.size));
     }
 
-    /// The index of the first.
+    /// Returns the index of the first entry.
     pub(crate) fn first(&self) -> Option<u64> {
         (!self.places.is_empty()).then_some(self.first)
     }
 
-    /// The last.
+    /// Returns the ID of the last entry.
     pub(crate) fn last(&self) -> Option<LogId> {
         let index = self.first + self.places.len().checked_sub(1)? as u64;
         let (_, term, leader) = *self.leaders.iter().rfind(|(from, ..)| *from <= index)?;
         Some(LogId { term, leader, index })
     }
 
-    /// Where those between two indexes lie, with their indexes; the second is not among them.
+    /// Returns the indexes and locations of the entries in `from..to`.
     pub(crate) fn between(&self, from: u64, to: u64) -> Vec<(u64, Place)> {
         let at = |index: u64| {
             usize::try_from(index.saturating_sub(self.first)).unwrap_or(usize::MAX).min(self.places.len())
@@ -94,7 +94,7 @@ impl Stored {
         Place { file, start, size }
     }
 
-    /// Drops those from that index on.
+    /// Drops the entries from index `from` on.
     pub(crate) fn truncate(&mut self, from: u64) {
         let kept = usize::try_from(from.saturating_sub(self.first)).unwrap_or(usize::MAX);
         self.places.truncate(kept);
@@ -103,7 +103,7 @@ impl Stored {
         self.files.retain(|file| last.is_some_and(|last| *file <= last));
     }
 
-    /// Drops those up to that index.
+    /// Drops the entries up to and including index `upto`.
     pub(crate) fn purge(&mut self, upto: u64) {
         let gone = usize::try_from((upto + 1).saturating_sub(self.first)).unwrap_or(usize::MAX);
         self.places.drain(..gone.min(self.places.len()));

@@ -1,4 +1,4 @@
-//! The log and the snapshots by openraft's own suite, and layouts by golden bytes.
+//! Runs openraft's storage suite on the log and snapshots, and checks layouts against golden bytes.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -25,7 +25,7 @@ use crate::{
 
 struct Builder;
 
-/// A folder that goes when the store does.
+/// A folder that is removed when the store is dropped.
 struct Folder(PathBuf);
 
 impl Drop for Folder {

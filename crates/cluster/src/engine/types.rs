@@ -1,4 +1,4 @@
-//! openraft's types as this room uses them.
+//! This crate's configuration of openraft's types.
 
 use std::{fmt, io, sync::Arc};
 
@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{command::Outcome, engine::layout::RawBody, machine};
 
-/// What is proposed, as the bytes that go to disk and to peers: it is encoded once, and decoded by each node when it is
-/// applied.
+/// A proposed entry, as the bytes that go to disk and to peers. It is encoded once, and each node decodes it when
+/// applying it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Proposal(pub(crate) RawBody);
 
 impl Proposal {
-    /// Of an entry.
+    /// Encodes an entry.
     ///
     /// # Errors
     /// It cannot be encoded.
@@ -21,10 +21,10 @@ impl Proposal {
         RawBody::of_command(entry).map(Self)
     }
 
-    /// The entry.
+    /// Decodes the entry.
     ///
     /// # Errors
-    /// [`io::ErrorKind::InvalidData`] where the bytes are damaged.
+    /// [`io::ErrorKind::InvalidData`] if the bytes are corrupt.
     pub(crate) fn entry(&self) -> io::Result<machine::Entry> {
         self.0.command()
     }
@@ -32,7 +32,7 @@ impl Proposal {
 
 impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Never the body: logs must not carry what commands carry.
+        // Never print the body: the contents of commands must not reach the logs.
         match self.entry() {
             Ok(entry) => write!(f, "{}/{}/{}", entry.origin, entry.boot, entry.sequence),
             Err(error) => write!(f, "{error}"),
@@ -45,12 +45,12 @@ impl fmt::Display for Proposal {
 pub struct Member {
     /// The node's name, unique in the cluster; its certificate carries it.
     pub name: String,
-    /// Where it listens for its peers, `host:port`.
+    /// The address at which it listens for peers, `host:port`.
     pub addr: String,
 }
 
 impl Member {
-    /// A member of that name, at that address.
+    /// Creates a member with this name and address.
     pub fn new(name: impl Into<String>, addr: impl Into<String>) -> Self {
         Self { name: name.into(), addr: addr.into() }
     }
@@ -62,12 +62,12 @@ impl fmt::Display for Member {
     }
 }
 
-/// What applying answers.
+/// The response of the state machine to an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Reply(pub(crate) Arc<Outcome>);
 
 openraft::declare_raft_types!(
-    /// The choices that openraft leaves open.
+    /// The type configuration for openraft.
     pub(crate) Types:
         D = Proposal,
         R = Reply,

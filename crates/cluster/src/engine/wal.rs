@@ -1,8 +1,8 @@
-//! The write-ahead log: every change of the log is on disk before anybody hears that it is done.
+//! The write-ahead log: every change of the Raft log is on disk before it is acknowledged.
 //!
-//! Its records lie one behind the other in files that were filled with zeros before: then a sync moves records alone,
-//! and the file system has nothing of its own to write. One thread writes and syncs, many writes at a time.
-//! See `docs/decisions/0024-write-ahead-log.md`.
+//! Records are written sequentially into files that were pre-filled with zeros, so a sync writes only records and no
+//! file system metadata. One thread writes and syncs, many writes at a time. See
+//! `docs/decisions/0024-write-ahead-log.md`.
 
 use std::{
     collections::VecDeque,
@@ -34,27 +34,27 @@ use self::{
 };
 pub(crate) use self::{lock::Lock, record::Written};
 
-/// The log's files, and where they end. Offsets count on from file to file.
+/// The log's files and its end offset. Offsets continue from one file to the next.
 #[derive(Debug)]
 pub(crate) struct Wal {
     dir: PathBuf,
-    /// Files that nothing is added to any more, each with the last entry that the log had where it ends.
+    /// Closed files, each with the ID of the log's last entry at the end of that file.
     closed: VecDeque<(Arc<LogFile>, Option<LogId>)>,
     open: Arc<LogFile>,
     end: u64,
-    /// Records that the writer has not got yet.
+    /// Records not yet submitted to the writer.
     pending: Vec<u8>,
-    /// Up to where everything is synced.
+    /// The offset up to which everything is synced.
     synced: Arc<AtomicU64>,
-    /// Up to where the log itself says so.
+    /// The synced offset last recorded in the log itself.
     noted: u64,
-    /// Gone with the writer, once the log is closed.
+    /// `None` once the log is closed, like the writer.
     jobs: Option<Sender<Job>>,
     writer: Option<JoinHandle<io::Result<()>>>,
     _lock: Lock,
 }
 
-/// Files that entries can be read from, also when they are purged meanwhile.
+/// Files that entries can be read from, even if they are purged meanwhile.
 #[derive(Clone, Debug)]
 pub(crate) struct Files(Vec<Arc<LogFile>>);
 
@@ -63,12 +63,12 @@ impl Files {
     pub(crate) fn read(&self, place: Place) -> io::Result<Written> {
         let found = self.0.binary_search_by_key(&place.file, |file| file.start);
         let file = found.ok().and_then(|at| self.0.get(at));
-        file.ok_or_else(|| damaged("a file of the log is gone"))?.read_one(place)
+        file.ok_or_else(|| damaged("a log file is missing"))?.read_one(place)
     }
 }
 
 impl Wal {
-    /// Opens the log in a folder and tells what it holds, in its order. Blocking.
+    /// Opens the log in a folder and passes its records to `replay` in order. Blocking.
     pub(crate) fn open(
         dir: &Path,
         lock: Lock,
@@ -79,11 +79,11 @@ impl Wal {
         let mut files = file::found(dir)?;
         while let Some(file) = files.pop_front() {
             if end.is_some_and(|end| end != file.start) {
-                return Err(damaged(format!("{} does not begin where the one before it ends", file.name())));
+                return Err(damaged(format!("{} does not start where the previous file ends", file.name())));
             }
             let records = file.read(files.is_empty())?;
             let Some((_, Written::Checkpoint(checkpoint))) = records.first() else {
-                // The power went when it was begun: nothing in it was ever acknowledged.
+                // Power failed while this file was being started, so nothing in it was acknowledged.
                 file::remove(dir, [&file])?;
                 break;
             };
@@ -133,7 +133,7 @@ impl Wal {
         Ok(place)
     }
 
-    /// Hands over what was added, to be written and synced.
+    /// Submits the added records to be written and synced.
     pub(crate) fn flush(&mut self, flushed: Flushed) -> io::Result<()> {
         let synced = self.synced();
         if synced > self.noted {
@@ -149,7 +149,7 @@ impl Wal {
         self.end - self.open.start >= file::FULL
     }
 
-    /// Goes on in a new file, which says first where the log stands.
+    /// Continues in a new file, which starts with a checkpoint.
     pub(crate) fn begin_file(&mut self, checkpoint: Checkpoint) -> io::Result<()> {
         let file = Arc::new(LogFile::new(&self.dir, self.end));
         self.send(Job::Begin(Arc::clone(&file)))?;
@@ -158,8 +158,7 @@ impl Wal {
         Ok(())
     }
 
-    /// Takes the files away in which everything is purged, up to the entry with that index, once what was handed over
-    /// is synced.
+    /// Removes the files whose entries are all purged up to index `upto`, once the submitted records are synced.
     pub(crate) fn purge(&mut self, upto: u64) -> io::Result<()> {
         let gone =
             self.closed.iter().take_while(|(_, last)| last.is_none_or(|last| last.index <= upto)).count();
@@ -170,36 +169,36 @@ impl Wal {
         self.send(Job::Remove(gone))
     }
 
-    /// The files that nothing is added to any more.
+    /// Returns the closed files.
     pub(crate) fn files(&self) -> Files {
         Files(self.closed.iter().map(|(file, _)| Arc::clone(file)).collect())
     }
 
-    /// Where the log ends.
+    /// Returns the end offset of the log.
     pub(crate) fn end(&self) -> u64 {
         self.end
     }
 
-    /// Where the file begins that is written to.
+    /// Returns the start offset of the open file.
     pub(crate) fn last_file(&self) -> u64 {
         self.open.start
     }
 
-    /// Up to where it is synced.
+    /// Returns the offset up to which the log is synced.
     pub(crate) fn synced(&self) -> u64 {
         self.synced.load(Ordering::Acquire)
     }
 
-    /// Bytes of all records in it.
+    /// Returns the total size of all records in bytes.
     pub(crate) fn size(&self) -> u64 {
         self.end - self.closed.front().map_or(self.open.start, |(first, _)| first.start)
     }
 
-    /// Waits until everything that was handed over is synced, and ends. Blocking.
+    /// Waits until all submitted records are synced, and stops the writer. Blocking.
     pub(crate) fn close(&mut self) -> io::Result<()> {
         self.jobs = None;
         let ended = self.writer.take().map_or(Ok(Ok(())), JoinHandle::join);
-        ended.unwrap_or_else(|_| Err(io::Error::other("the writer of the log has panicked")))
+        ended.unwrap_or_else(|_| Err(io::Error::other("the log writer panicked")))
     }
 
     fn send(&self, job: Job) -> io::Result<()> {
@@ -209,10 +208,10 @@ impl Wal {
 }
 
 impl Drop for Wal {
-    /// The folder is given free when nobody writes there any more.
+    /// Stops the writer before the folder is unlocked.
     fn drop(&mut self) {
         if let Err(error) = self.close() {
-            tracing::error!(%error, "the log was not written to its end");
+            tracing::error!(%error, "failed to write the remaining log records");
         }
     }
 }

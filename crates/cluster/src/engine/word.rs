@@ -1,10 +1,11 @@
-//! The leader's word: how long ago a majority is known to have followed the leader that this node follows.
+//! Tracks the time since this node last heard from a leader that had a quorum. After 1.5 s without contact its state
+//! may be stale.
 //!
-//! Measured in this node's own boot time, which runs on while a process is stopped or a machine sleeps, so
-//! that a node that comes back knows that it knows nothing. A follower cannot date what it receives by the
-//! moment it received it (it may have lain in a socket since before the sleep); so each of its answers carries
-//! its boot time, the leader's next word echoes it, and the word is as old as the echo. A leader's own word is
-//! a majority's answers, dated by when they were asked for.
+//! Time is this node's boot time, which keeps running while the process is stopped or the machine sleeps, so a resumed
+//! node detects that it is stale. A follower cannot date a message by its arrival, because it may have been in a socket
+//! buffer since before the sleep. Each response therefore carries the follower's boot time, the leader's next contact
+//! stamp echoes it, and the contact is as old as the echo. On the leader, contact consists of a majority's responses,
+//! dated by when the requests were sent.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,10 +15,10 @@ use std::{
 
 use crate::net::wire;
 
-/// Silence after which a node knows nothing for sure.
+/// The time without leader contact after which the local state may be stale.
 pub(crate) const SILENCE: Duration = Duration::from_millis(1_500);
 
-/// What this node has heard. All times are boot times in microseconds.
+/// This node's contact with the leader. All times are boot times in microseconds.
 #[derive(Debug)]
 pub(crate) struct Word {
     id: u64,
@@ -27,20 +28,20 @@ pub(crate) struct Word {
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// When a majority last followed the leader for certain.
+    /// The last time at which the leader is known to have had a quorum.
     heard: Option<i64>,
     /// Entries committed by then.
     committed: u64,
-    /// The term in which this node leads and what its followers answered in it.
+    /// The term in which this node is leader, with its followers' acknowledgements in that term.
     leads: Option<Leads>,
-    /// When this node last began to wait for a leader: at its start, or when a majority last followed itself.
+    /// The time since which this node has waited for a leader: its start, or the last time it had a quorum as leader.
     since: i64,
 }
 
 #[derive(Debug)]
 struct Leads {
     term: u64,
-    /// When this node found that it leads.
+    /// The time at which this node became leader.
     since: i64,
     voters: Vec<BTreeSet<u64>>,
     peers: BTreeMap<u64, Peer>,
@@ -48,16 +49,16 @@ struct Leads {
 
 #[derive(Clone, Copy, Debug)]
 struct Peer {
-    /// When the newest request that it answered was sent.
+    /// The send time of the newest request that it acknowledged.
     answered: i64,
-    /// Its own boot time in that answer.
+    /// Its own boot time in that response.
     echo: u64,
-    /// When its newest answer came.
+    /// The arrival time of its newest response.
     heard: i64,
 }
 
 impl Word {
-    /// Nothing heard so far.
+    /// Creates a tracker without any contact.
     pub(crate) fn new(id: u64, clock: fn() -> i64) -> Self {
         let inner = Inner { since: clock(), ..Inner::default() };
         Self { id, clock, inner: Mutex::new(inner) }
@@ -67,12 +68,12 @@ impl Word {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The boot time now.
+    /// Returns the current boot time.
     pub(crate) fn now(&self) -> i64 {
         (self.clock)()
     }
 
-    /// This node leads from here on, or its voters have changed.
+    /// Records that this node is now the leader, or that its voters changed.
     pub(crate) fn lead(&self, term: u64, voters: &[BTreeSet<u64>]) {
         let since = self.now();
         let mut inner = self.lock();
@@ -86,23 +87,23 @@ impl Word {
         }
     }
 
-    /// This node does not lead.
+    /// Records that this node is not the leader.
     pub(crate) fn follow(&self) {
         let now = self.now();
         self.lock().end_leadership(self.id, now);
     }
 
-    /// What to tell a follower in that term.
-    pub(crate) fn for_peer(&self, term: u64, peer: u64) -> Option<wire::Word> {
+    /// Returns the contact stamp to send to a follower in this term.
+    pub(crate) fn for_peer(&self, term: u64, peer: u64) -> Option<wire::ContactStamp> {
         let now = self.now();
         let inner = self.lock();
         let leads = inner.leads.as_ref().filter(|leads| leads.term == term)?;
         let confirmed = leads.confirmed(self.id, now)?;
         let echo = leads.peers.get(&peer)?.echo;
-        Some(wire::Word { echo, age: u64::try_from(now.saturating_sub(confirmed)).unwrap_or(0) })
+        Some(wire::ContactStamp { echo, age: u64::try_from(now.saturating_sub(confirmed)).unwrap_or(0) })
     }
 
-    /// A follower answered what was sent to it `at` that time.
+    /// Records a follower's response to a request sent at time `at`.
     pub(crate) fn answered(&self, term: u64, peer: u64, at: i64, echo: u64) {
         let heard = self.now();
         let mut inner = self.lock();
@@ -113,35 +114,37 @@ impl Word {
         known.heard = heard;
     }
 
-    /// Whether this node leads and has heard nothing from a peer for so long. What the peer knows is older then: each word
-    /// that it gets is dated by an answer of its own.
+    /// Whether this node is the leader and has not heard from a peer for `span`. The peer's leader contact is then at
+    /// least as old, because it is dated by the peer's own responses.
     pub(crate) fn is_silent(&self, peer: u64, span: Duration) -> bool {
         let now = self.now();
         let inner = self.lock();
         let Some(leads) = &inner.leads else { return false };
-        // One that never answered this leader may go by the word of the last.
+        // A peer that never responded to this leader may still rely on contact with the previous one.
         let heard = leads.peers.get(&peer).map_or(leads.since, |peer| peer.heard);
         micros(now.saturating_sub(heard)) >= span
     }
 
-    /// A leader that this node follows gave its word, with so many entries committed.
-    pub(crate) fn heard(&self, word: wire::Word, committed: u64) {
+    /// Records contact with the leader, at which `committed` entries were committed.
+    pub(crate) fn heard(&self, word: wire::ContactStamp, committed: u64) {
         let at = i64::try_from(word.echo).unwrap_or(0).saturating_sub_unsigned(word.age);
         let mut inner = self.lock();
-        // A word from the future is of an earlier boot, or made up.
+        // A stamp from the future belongs to an earlier boot or is forged.
         if at <= self.now() && inner.heard.is_none_or(|heard| heard <= at) {
             inner.heard = Some(at);
             inner.committed = inner.committed.max(committed);
         }
     }
 
-    /// Age of the newest word; `None`: there never was one.
+    /// Returns the age of the last contact; `None` if there never was one.
     pub(crate) fn age(&self) -> Option<Duration> {
         self.newest().map(|(age, _)| age)
     }
 
-    /// Age of the newest word, and how many entries were committed by it; `None` where that is this node's own as a
-    /// leader, who must have applied the first entry of its term to know them.
+    /// Returns the age of the last contact and the number of entries committed by then.
+    ///
+    /// The number is `None` if the contact is this node's own as leader, which must apply the first entry of its term
+    /// to know them.
     pub(crate) fn newest(&self) -> Option<(Duration, Option<u64>)> {
         let now = self.now();
         let inner = self.lock();
@@ -151,13 +154,13 @@ impl Word {
         Some((micros(now.saturating_sub(newest)), committed))
     }
 
-    /// How long this node has been without a leader's word; from its start, if there never was one.
+    /// Returns the time without leader contact, counted from startup if there never was one.
     pub(crate) fn silence(&self) -> Duration {
         let since = micros(self.now().saturating_sub(self.lock().since));
         self.age().map_or(since, |age| age.min(since))
     }
 
-    /// Waits until the silence has lasted too long.
+    /// Waits until leader contact has timed out.
     pub(crate) async fn lost(&self) {
         loop {
             let silence = self.silence();
@@ -170,8 +173,8 @@ impl Word {
 }
 
 impl Inner {
-    /// Who has led until now has waited for nobody, however long ago it last heard another leader. What it knows is no
-    /// word for all that: that comes from the next one.
+    /// Restarts the wait for a leader when this node's leadership ends, however long ago it last heard from another.
+    /// That does not count as contact, which must come from the next leader.
     fn end_leadership(&mut self, id: u64, now: i64) {
         if let Some(confirmed) = self.leads.take().and_then(|leads| leads.confirmed(id, now)) {
             self.since = self.since.max(confirmed);
@@ -180,7 +183,7 @@ impl Inner {
 }
 
 impl Leads {
-    /// When a majority of each set of voters last confirmed the leader.
+    /// Returns the last time at which a majority of each voter set confirmed the leader.
     fn confirmed(&self, id: u64, now: i64) -> Option<i64> {
         let of_set = |set: &BTreeSet<u64>| {
             let time = |voter: &u64| {
@@ -217,7 +220,7 @@ mod tests {
 
         word.answered(5, 2, 9_900_000, 77);
         assert_eq!(word.age(), Some(Duration::from_millis(100)));
-        assert_eq!(word.for_peer(5, 2), Some(wire::Word { echo: 77, age: 100_000 }));
+        assert_eq!(word.for_peer(5, 2), Some(wire::ContactStamp { echo: 77, age: 100_000 }));
         assert_eq!(word.for_peer(5, 3), None);
 
         word.answered(4, 3, 10_000_000, 1);
@@ -238,7 +241,7 @@ mod tests {
         word.lead(5, &three());
         assert!(!word.is_silent(2, SILENCE), "the last leader may have spoken to it just now");
         NOW.store(21_000_000, Ordering::Relaxed);
-        // Asked long ago; the answer took its time.
+        // The request was sent long ago and the response was slow.
         word.answered(5, 2, 20_000_001, 77);
         NOW.store(21_500_000, Ordering::Relaxed);
 
@@ -250,7 +253,7 @@ mod tests {
     fn who_hands_the_leadership_over_has_only_begun_to_wait() {
         static NOW: AtomicI64 = AtomicI64::new(1_000_000);
         let word = Word::new(1, || NOW.load(Ordering::Relaxed));
-        word.heard(wire::Word { echo: 1_000_000, age: 0 }, 7);
+        word.heard(wire::ContactStamp { echo: 1_000_000, age: 0 }, 7);
         word.lead(5, &three());
         NOW.store(61_000_000, Ordering::Relaxed);
         word.answered(5, 2, 60_900_000, 77);
@@ -267,7 +270,7 @@ mod tests {
     fn what_a_follower_had_to_know_is_not_enough_for_a_leader() {
         static NOW: AtomicI64 = AtomicI64::new(1_000_000);
         let word = Word::new(1, || NOW.load(Ordering::Relaxed));
-        word.heard(wire::Word { echo: 1_000_000, age: 0 }, 7);
+        word.heard(wire::ContactStamp { echo: 1_000_000, age: 0 }, 7);
         assert_eq!(word.newest(), Some((Duration::ZERO, Some(7))));
 
         word.lead(5, &three());
@@ -295,11 +298,11 @@ mod tests {
     fn a_word_that_lay_in_a_socket_is_as_old_as_its_echo() {
         static NOW: AtomicI64 = AtomicI64::new(1_000_000);
         let word = Word::new(2, || NOW.load(Ordering::Relaxed));
-        word.heard(wire::Word { echo: 900_000, age: 50_000 }, 7);
+        word.heard(wire::ContactStamp { echo: 900_000, age: 50_000 }, 7);
         assert_eq!(word.age(), Some(Duration::from_millis(150)));
 
         NOW.store(61_000_000, Ordering::Relaxed);
-        word.heard(wire::Word { echo: 1_000_000, age: 0 }, 7);
+        word.heard(wire::ContactStamp { echo: 1_000_000, age: 0 }, 7);
 
         assert_eq!(word.age(), Some(Duration::from_mins(1)));
         assert!(word.silence() > SILENCE);

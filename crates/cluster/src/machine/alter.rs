@@ -1,4 +1,4 @@
-//! What each change does to the state: objects, indexes, counters, sizes and what is known of rows, together.
+//! Applies changes to the state, updating objects, indexes, counters, sizes and row status together.
 
 use std::sync::Arc;
 
@@ -20,8 +20,8 @@ use crate::{
     session::{Kind, UserSession},
 };
 
-/// How long an end is remembered at least where sessions have rows, and at most where they have none: no
-/// command and no write that was under way then can still come.
+/// The minimum lifetime of a tombstone if sessions are persisted, and its maximum if not. After that, no command or
+/// write that was in flight can still arrive.
 const TOMBSTONE: DurationMs = DurationMs(24 * 3_600_000);
 
 impl State {
@@ -94,7 +94,7 @@ impl State {
         }
     }
 
-    /// Puts a session that a command changed, and decides what becomes of its row.
+    /// Stores a session that a command changed, and decides whether its row becomes dirty.
     fn alter_session(&mut self, sid: Sid, session: &UserSession, row: RowFollows) {
         let key = (sid, session.kind);
         let old = self.slot(sid.slot()).sessions.get(&key).map(|old| old.row);
@@ -113,15 +113,15 @@ impl State {
                 most,
             },
         };
-        // An offline session may begin anew where one has ended: its row then overwrites the end.
+        // An offline session may restart after it has ended; its row then overwrites the ended one.
         self.remove_tombstone(key);
         self.put_session(sid, session, row);
     }
 
-    /// Puts a session, in the indexes and counters too.
+    /// Stores a session and updates the indexes and counters.
     pub(crate) fn put_session(&mut self, sid: Sid, session: &UserSession, row: RowMark) {
         let key = (sid, session.kind);
-        // A handle is of one user for good, and hashing him is a tenth of the work.
+        // A session ID never changes its user, and hashing the user is a tenth of the work.
         let known = self.slot(sid.slot()).sessions.get(&key).map(|old| old.user_tag);
         let user_tag = known.unwrap_or_else(|| handle::place_of_user(&session.realm, &session.user).1);
         let packed = Packed::of(session, user_tag, row, &mut self.names);
@@ -141,7 +141,7 @@ impl State {
         self.discount(key, old);
     }
 
-    /// Takes a session that is gone from the maps out of everything else.
+    /// Removes a deleted session from the indexes and counters.
     fn discount(&mut self, key: SessionKey, old: Option<Packed>) {
         let Some(old) = old else { return };
         let bytes = usage::of_session(&old);
@@ -153,7 +153,7 @@ impl State {
         old.release(&mut self.names);
     }
 
-    /// Ends a session: its tombstone stays, and its row is to say so.
+    /// Ends a session: leaves a tombstone and marks its row to be written as ended.
     pub(crate) fn end_session(&mut self, key: SessionKey) {
         let Some(old) = self.slot(key.0.slot()).sessions.get(&key).cloned() else { return };
         let is_durable = self.durable.of(key.1);
@@ -174,13 +174,13 @@ impl State {
         self.mark_slot(key.0.slot());
     }
 
-    /// Notes that something of a slot is not as it was: what was read of it before is of the past.
+    /// Records that a slot changed, so that rows read from the database before now count as stale.
     pub(crate) fn mark_slot(&mut self, slot: u16) {
         let applied = self.applied;
         self.in_slot(slot, |slot| slot.mark = applied);
     }
 
-    /// Puts a tombstone; its realm's id is held.
+    /// Stores a tombstone, whose realm ID must already be interned.
     pub(crate) fn put_tombstone(&mut self, key: SessionKey, tombstone: Tombstone) {
         self.usage.add(Map::Tombstones, usage::of_tombstone(&tombstone));
         let (version, is_dirty) = (tombstone.version, tombstone.is_dirty);
@@ -191,7 +191,7 @@ impl State {
         }
     }
 
-    /// Forgets that a session has ended.
+    /// Removes a session's tombstone.
     pub(crate) fn remove_tombstone(&mut self, key: SessionKey) {
         if !self.slot(key.0.slot()).tombstones.contains_key(&key) {
             return;
@@ -209,7 +209,7 @@ impl State {
         }
     }
 
-    /// Takes a note that is gone from the map out of everything else.
+    /// Removes a deleted single-use marker from the usage and counters.
     pub(crate) fn forget_taken(&mut self, old: Option<Taken>) {
         if let Some(old) = old {
             self.usage.remove(Map::SingleUse, usage::of_taken());
@@ -262,7 +262,7 @@ impl State {
         if fence.is_dirty {
             self.dirty.add(Rank::End, fence.version, DirtyKey::Fence(Box::new(key)));
         }
-        // The fence's millisecond is over: what begins from here on is not behind it.
+        // Advance past the fence's millisecond, so that it does not end anything that starts from now on.
         self.clock = UnixMs(self.clock.0.saturating_add(1));
     }
 
@@ -291,7 +291,7 @@ impl State {
         }
     }
 
-    /// Counts an object in and the one it replaces out.
+    /// Adds an object to the usage and subtracts the one it replaces.
     pub(crate) fn account(&mut self, map: Map, new: Option<u64>, old: Option<u64>) {
         if let Some(bytes) = new {
             self.usage.add(map, bytes);
@@ -301,7 +301,7 @@ impl State {
         }
     }
 
-    /// Charges a realm with an object, and holds its id for as long.
+    /// Charges an object to a realm, and keeps the realm ID interned for as long.
     pub(crate) fn charge(&mut self, object: Option<(&RealmId, u64)>) {
         if let Some((realm, bytes)) = object {
             let number = self.names.hold(realm.as_str());
@@ -323,7 +323,7 @@ impl State {
         self.discharge(Some((realm, bytes)));
     }
 
-    /// Takes a device's request that is gone from the map out of everything else.
+    /// Removes a deleted device request from the usage and counters.
     pub(crate) fn forget_device(&mut self, old: Option<Arc<Device>>) {
         if let Some(old) = old {
             let bytes = usage::of_device(&old);
@@ -332,7 +332,7 @@ impl State {
         }
     }
 
-    /// Takes a pushed request that is gone from the map out of everything else.
+    /// Removes a deleted pushed request from the usage and counters.
     pub(crate) fn forget_pushed(&mut self, old: Option<Arc<Pushed>>) {
         if let Some(old) = old {
             let bytes = usage::of_pushed(&old);
@@ -341,7 +341,7 @@ impl State {
         }
     }
 
-    /// Takes an object off a realm.
+    /// Removes an object's charge from a realm.
     pub(crate) fn discharge(&mut self, object: Option<(&RealmId, u64)>) {
         if let Some((realm, bytes)) = object
             && let Some(number) = self.names.find(realm.as_str())

@@ -1,4 +1,4 @@
-//! What a decided command changes: the only way from a decision to the state.
+//! The changes that a decided command makes. They are the only way in which a decision affects the state.
 
 use std::sync::Arc;
 
@@ -15,72 +15,72 @@ use crate::{
 /// One change. Applying it cannot fail.
 #[derive(Clone, Debug)]
 pub(crate) enum Change {
-    /// Puts a session in place of the one of that handle and kind.
+    /// Stores a session, replacing the one with the same ID and kind.
     Session {
         sid: Sid,
         session: Box<UserSession>,
-        /// Whether its row is to follow.
+        /// Whether its row must be updated.
         row: RowFollows,
     },
     /// Ends a session; a tombstone stays.
     End { sid: Sid, kind: Kind },
-    /// Puts a code or its marker.
+    /// Stores a code or its marker.
     Code { slot: u16, hash: Hash, code: Arc<Code> },
-    /// Notes that something was taken once.
+    /// Records that a single-use value was consumed.
     Take { slot: u16, key: TakenKey, realm: RealmId, expires: UnixMs },
-    /// Puts a user's failures, or forgets them.
+    /// Stores or clears a user's login failures.
     Failures { realm: RealmId, user: UserId, failures: Option<Arc<Failures>> },
-    /// Forgets the failures of a realm.
+    /// Clears the login failures of a realm.
     ForgetFailures(RealmId),
-    /// Revokes a token until then.
+    /// Revokes a token until the given time.
     Revoke { key: Hash, until: UnixMs },
-    /// Sets a fence at the present millisecond.
+    /// Sets a fence at the current millisecond.
     Fence(FenceScope, Kind),
-    /// Says which maps have rows.
+    /// Sets which maps are persisted.
     Durable(Durability),
-    /// Notes what the database holds.
+    /// Records the row versions that the database holds.
     Persisted { rows: Vec<(RowKey, Version)>, position: Version },
-    /// Takes a dirty row out of what a restored database waits for.
+    /// Excludes a dirty row from those that a resync waits for.
     Postpone(RowKey),
-    /// Drops a session from memory; its row stands for it.
+    /// Evicts a session from memory, leaving only its row.
     Evict { sid: Sid, kind: Kind },
-    /// Brings a session back into memory.
+    /// Loads a session back into memory.
     Load {
         sid: Sid,
         session: Box<UserSession>,
-        /// What its row shows; `None`: the session has been changed since.
+        /// The version of its row; `None` if the session has changed since.
         version: Option<Version>,
     },
-    /// Notes that there is no row of a session, for a moment.
+    /// Records temporarily that a session has no row.
     Absent { sid: Sid, kind: Kind },
-    /// The database says only that: everything is to be written again.
+    /// The database is back at this version, so everything must be written again.
     Restored(Version),
     /// A new epoch begins.
     Epoch { number: u64, over_rows: bool },
-    /// Puts what a login keeps, or takes it out.
+    /// Stores or removes data of a login in progress.
     Pending { slot: u16, key: (Hash, PendingKind), pending: Option<Arc<Pending>> },
-    /// Puts a device's request.
+    /// Stores a device authorization request.
     Device { slot: u16, key: Hash, device: Arc<Device> },
-    /// Puts a pushed request.
+    /// Stores a pushed request.
     Pushed { slot: u16, key: Hash, pushed: Arc<Pushed> },
-    /// Puts a notice, or forgets it.
+    /// Stores or removes a logout notification.
     Notice { id: u64, entry: Option<Arc<OutboxEntry>> },
-    /// Says who holds a job.
+    /// Sets the lease on a job.
     Lease { job: String, lease: Lease },
-    /// Notes which entities changed.
+    /// Records which entities changed.
     Changed(Vec<ChangedEntity>),
 }
 
-/// Whether a changed session is worth a write to the database.
+/// Whether a changed session needs a write to the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RowFollows {
-    /// What changed must not be lost.
+    /// The change must not be lost.
     Yes,
-    /// Only the time of the last use moved, and its row still has enough of it.
+    /// Only the time of last use changed, and the row's expiry is still far enough away.
     NotYet,
 }
 
-/// What a command was decided to be: its answer, and its changes.
+/// The decision on a command: its outcome and its changes.
 #[derive(Debug)]
 pub(crate) struct Decision {
     pub(crate) outcome: Outcome,
@@ -88,19 +88,19 @@ pub(crate) struct Decision {
 }
 
 impl Change {
-    /// A session whose row is to follow.
+    /// Creates a change that stores a session and updates its row.
     pub(crate) fn session(sid: Sid, session: UserSession) -> Self {
         Self::Session { sid, session: Box::new(session), row: RowFollows::Yes }
     }
 }
 
 impl Decision {
-    /// An answer that changes nothing.
+    /// Creates a decision without changes.
     pub(crate) fn only(outcome: Outcome) -> Self {
         Self { outcome, changes: Vec::new() }
     }
 
-    /// An answer with one change.
+    /// Creates a decision with one change.
     pub(crate) fn with(outcome: Outcome, change: Change) -> Self {
         Self { outcome, changes: vec![change] }
     }

@@ -1,8 +1,8 @@
-//! The lowest acceptable version of what changed in the database, of the last 100,000 changed entities.
+//! The lowest acceptable versions of the last 100,000 entities that changed in the database.
 //!
-//! Kept under the first 16 bytes of a hash of kind, realm and entity: all sizes are known, and two entities
-//! that shared a hash would merely make each other's copies be read once more. In 256 parts behind `Arc`s, for
-//! snapshots. A copy that was filled before the number [`Changes::forgotten`] cannot be compared any more.
+//! The key is the first 16 bytes of a hash of kind, realm and entity. All sizes are therefore fixed, and a collision
+//! would only cause an extra cache miss. The map is split into 256 parts behind `Arc`s, for snapshots. A cache entry
+//! filled before the sequence number [`Changes::forgotten`] can no longer be validated.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,13 +18,13 @@ use crate::{
     machine::journal::{Applied, Journal},
 };
 
-/// Entities that are remembered.
+/// The maximum number of entities that are tracked.
 pub(crate) const MOST: usize = 100_000;
 
 type Key = [u8; 16];
 type Part = BTreeMap<Key, ChangeRecord>;
 
-/// See the head of this file.
+/// The most recent entity changes.
 #[derive(Clone, Debug)]
 pub(crate) struct Changes {
     parts: Vec<Arc<Part>>,
@@ -48,7 +48,7 @@ impl Default for Changes {
 }
 
 impl Changes {
-    /// Notes the changes of one command, under the next number. A version never goes back.
+    /// Records the changes of one command under the next sequence number. A version never decreases.
     pub(crate) fn note(&mut self, entries: &[ChangedEntity]) {
         self.seq += 1;
         for entry in entries {
@@ -74,28 +74,28 @@ impl Changes {
         self.by_age.insert((record.seq, key));
     }
 
-    /// What is known of an entity.
+    /// Returns the last recorded change of an entity.
     pub(crate) fn of(&self, kind: &str, realm: &RealmId, entity: &str) -> Option<ChangeRecord> {
         let key = key_of(kind, realm, entity);
         self.parts[usize::from(key[0])].get(&key).copied()
     }
 
-    /// The number of the last command that noted changes.
+    /// Returns the sequence number of the last command that recorded changes.
     pub(crate) fn seq(&self) -> u64 {
         self.seq
     }
 
-    /// The highest number that something was forgotten of; 0: nothing was.
+    /// Returns the highest sequence number of a dropped record; 0 if none was dropped.
     pub(crate) fn forgotten(&self) -> u64 {
         self.forgotten
     }
 
-    /// How many entities are remembered.
+    /// Returns the number of tracked entities.
     pub(crate) fn len(&self) -> usize {
         self.by_age.len()
     }
 
-    /// What a snapshot needs, sharing the parts.
+    /// Returns a copy for a snapshot that shares the parts.
     pub(crate) fn shared(&self) -> Self {
         Self { parts: self.parts.clone(), by_age: BTreeSet::new(), journal: Journal::default(), ..*self }
     }
@@ -109,7 +109,7 @@ impl PartialEq for Changes {
 
 impl Eq for Changes {}
 
-/// As it is stored.
+/// The serialized form.
 #[derive(Serialize, Deserialize)]
 struct Stored {
     seq: u64,

@@ -1,8 +1,7 @@
-//! How many sessions each client and each realm has, and how many bytes each realm holds, kept with every
-//! change, so that asking costs nothing.
+//! Session counts per client and realm, and bytes per realm, updated with every change so that queries are cheap.
 //!
-//! Realms and clients are the numbers of their ids in [`super::names::Names`]: keys to look things up by,
-//! never an order.
+//! Realms and clients are identified by their numbers in [`super::names::Names`], which serve as lookup keys and never
+//! as an order.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +20,7 @@ pub(crate) struct Counters {
 struct RealmCount {
     sessions: Pair,
     bytes: u64,
-    /// Those of them that requests of clients hold.
+    /// The bytes among them that clients' requests hold.
     requests: u64,
     /// Objects that are charged by bytes.
     charged: u64,
@@ -29,7 +28,7 @@ struct RealmCount {
 }
 
 impl Counters {
-    /// Counts a session in.
+    /// Adds a session to the counts.
     pub(crate) fn add(&mut self, session: &Packed, kind: Kind, bytes: u64) {
         self.charge(session.realm, bytes);
         let realm = self.realms.entry(session.realm).or_default();
@@ -39,7 +38,7 @@ impl Counters {
         }
     }
 
-    /// Counts a session out.
+    /// Subtracts a session from the counts.
     pub(crate) fn remove(&mut self, session: &Packed, kind: Kind, bytes: u64) {
         if let Some(realm) = self.realms.get_mut(&session.realm) {
             realm.sessions[kind as usize] -= 1;
@@ -55,14 +54,14 @@ impl Counters {
         self.discharge(session.realm, bytes);
     }
 
-    /// Charges a realm with an object's bytes.
+    /// Charges an object's bytes to a realm.
     pub(crate) fn charge(&mut self, realm: u32, bytes: u64) {
         let realm = self.realms.entry(realm).or_default();
         realm.bytes += bytes;
         realm.charged += 1;
     }
 
-    /// Takes an object's bytes off a realm.
+    /// Removes an object's bytes from a realm's charge.
     pub(crate) fn discharge(&mut self, number: u32, bytes: u64) {
         let Some(realm) = self.realms.get_mut(&number) else { return };
         realm.bytes = realm.bytes.saturating_sub(bytes);
@@ -72,39 +71,39 @@ impl Counters {
         }
     }
 
-    /// Notes that bytes already charged are of a request.
+    /// Records that bytes already charged belong to a request.
     pub(crate) fn charge_request(&mut self, realm: u32, bytes: u64) {
         self.realms.entry(realm).or_default().requests += bytes;
     }
 
-    /// Takes a request's bytes off a realm's requests; before they are discharged.
+    /// Subtracts a request's bytes from a realm's requests. Call this before discharging them.
     pub(crate) fn discharge_request(&mut self, realm: u32, bytes: u64) {
         if let Some(realm) = self.realms.get_mut(&realm) {
             realm.requests = realm.requests.saturating_sub(bytes);
         }
     }
 
-    /// Bytes that a realm's requests hold.
+    /// Returns the bytes that a realm's requests hold.
     pub(crate) fn requests_of_realm(&self, realm: u32) -> u64 {
         self.realms.get(&realm).map_or(0, |realm| realm.requests)
     }
 
-    /// Sessions of a realm.
+    /// Returns the number of sessions in a realm.
     pub(crate) fn of_realm(&self, realm: u32, kind: Kind) -> u64 {
         self.realms.get(&realm).map_or(0, |realm| realm.sessions[kind as usize])
     }
 
-    /// Bytes that a realm holds.
+    /// Returns the bytes that a realm holds.
     pub(crate) fn bytes_of_realm(&self, realm: u32) -> u64 {
         self.realms.get(&realm).map_or(0, |realm| realm.bytes)
     }
 
-    /// Bytes that each realm holds.
+    /// Returns the bytes that each realm holds.
     pub(crate) fn bytes_of_realms(&self) -> impl Iterator<Item = (u32, u64)> {
         self.realms.iter().map(|(realm, held)| (*realm, held.bytes))
     }
 
-    /// Sessions of a client.
+    /// Returns the number of sessions of a client.
     pub(crate) fn of_client(&self, realm: u32, client: u32, kind: Kind) -> u64 {
         self.realms
             .get(&realm)
@@ -112,7 +111,7 @@ impl Counters {
             .map_or(0, |pair| pair[kind as usize])
     }
 
-    /// Every client of a realm that has sessions, in no order that means anything.
+    /// Returns every client of a realm that has sessions, in unspecified order.
     pub(crate) fn clients_of_realm(&self, realm: u32) -> impl Iterator<Item = (u32, Pair)> {
         self.realms
             .get(&realm)
@@ -121,7 +120,7 @@ impl Counters {
             .map(|(client, pair)| (*client, *pair))
     }
 
-    /// Every realm that holds anything, with its sessions and bytes.
+    /// Returns every non-empty realm with its sessions and bytes.
     #[cfg(test)]
     pub(crate) fn all(&self) -> impl Iterator<Item = (u32, Pair, u64, u64)> {
         self.realms.iter().map(|(number, realm)| (*number, realm.sessions, realm.bytes, realm.requests))

@@ -1,23 +1,23 @@
-//! What the database does not have yet, in the order in which it is to be written: ends first, because a row
-//! that wrongly lives does harm and one that wrongly is missing does not; then the oldest change.
+//! The changes not yet in the database, in write order: ended sessions first, then the oldest change. A row that
+//! wrongly stays live does harm; a missing one does not.
 //!
-//! It follows from the objects and is never stored. Objects in it are never evicted, so the bound of the state
+//! The set is derived from the objects and never stored. Dirty objects are never evicted, so the state's size limit
 //! bounds it too.
 
 use std::collections::BTreeSet;
 
 use crate::{command::FenceScope, handle::Sid, row::Version, session::Kind};
 
-/// What is to be written.
+/// The key of a dirty object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DirtyKey {
     Session(Sid, Kind),
     Notice(u64),
-    /// Boxed: there are few, and sessions would pay for their size.
+    /// Boxed, because fences are rare and would enlarge the keys of sessions.
     Fence(Box<(FenceScope, Kind)>),
 }
 
-/// Ends before everything else.
+/// The write priority: ends come before everything else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Rank {
     End,
@@ -27,37 +27,37 @@ pub(crate) enum Rank {
 /// One change that is to be written.
 pub(crate) type Waiting = (Rank, Version, DirtyKey);
 
-/// See the head of this file.
+/// The set of dirty changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Dirty(BTreeSet<Waiting>);
 
 impl Dirty {
-    /// Adds a change; says whether it is new.
+    /// Adds a change and returns whether it is new.
     pub(crate) fn add(&mut self, rank: Rank, version: Version, key: DirtyKey) -> bool {
         self.0.insert((rank, version, key))
     }
 
-    /// Takes a change out; says whether it was there.
+    /// Removes a change and returns whether it was present.
     pub(crate) fn remove(&mut self, rank: Rank, version: Version, key: DirtyKey) -> bool {
         self.0.remove(&(rank, version, key))
     }
 
-    /// The changes, the most urgent first.
+    /// Iterates over the changes, most urgent first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Rank, Version, &DirtyKey)> {
         self.0.iter().map(|(rank, version, key)| (*rank, *version, key))
     }
 
-    /// Whether that change still waits.
+    /// Whether this change is still dirty.
     pub(crate) fn contains(&self, change: &Waiting) -> bool {
         self.0.contains(change)
     }
 
-    /// How many there are.
+    /// Returns the number of changes.
     pub(crate) fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether a change of that rank up to that version waits.
+    /// Whether a change of this rank up to this version is dirty.
     pub(crate) fn waits(&self, rank: Rank, up_to: Version) -> bool {
         let from = (rank, Version::default(), DirtyKey::Session(Sid::MIN, Kind::Online));
         let first = self.0.range(from..).next();

@@ -1,7 +1,7 @@
-//! What the log carries besides openraft's own entries.
+//! The state machine's log entries, as opposed to openraft's own.
 //!
-//! The body lies behind its length, so that a node can carry on one that it cannot read: it reaches disk and
-//! peers unharmed, and only applying it stops the node.
+//! The body is length-prefixed, so a node can store and replicate one that it cannot decode. Only applying it stops the
+//! node.
 
 use keyraft_model::UnixMs;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Visitor, ser::Error as _};
@@ -9,39 +9,39 @@ use sha2::{Digest, Sha256};
 
 use crate::command::Command;
 
-/// One entry: a body, the leader's time, and who asked, so that asking twice is asking once.
+/// One entry: a body, the leader's time, and the origin and sequence number that make retries idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Entry {
     /// The leader's time when it was proposed.
     pub(crate) time: UnixMs,
-    /// The node that asked.
+    /// The node that submitted it.
     pub(crate) origin: u64,
-    /// That node's start, counted; results of an earlier start are forgotten.
+    /// That node's boot counter. Results from earlier boots are discarded.
     pub(crate) boot: u64,
-    /// The command's number within that start.
+    /// The command's sequence number within that boot.
     pub(crate) sequence: u64,
-    /// The oldest number whose answer the origin still waits for.
+    /// The oldest sequence number whose response the origin still awaits.
     pub(crate) oldest: u64,
-    /// What to do.
+    /// The operation.
     pub(crate) body: Body,
 }
 
-/// What an entry does.
+/// The operation of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Body {
     /// A caller's command.
     Command(Box<Command>),
-    /// Time passes: drops what is due.
+    /// Advances the clock and drops expired objects.
     Tick,
-    /// The bound of the state in bytes, as the leader is configured; the same on every node by being here.
+    /// The state's size limit in bytes, as configured on the leader. Replicating it makes it equal on every node.
     Bound(u64),
-    /// The version that the cluster has from here on; see `versions`.
+    /// The new cluster version; see `versions`.
     Version(u32),
-    /// What this build cannot read; as it came.
+    /// The raw bytes of a body that this build cannot decode.
     Unknown(Box<[u8]>),
 }
 
-/// As it is encoded. Only ever grows at its end.
+/// The serialized form. Variants may only be appended.
 #[derive(Serialize, Deserialize)]
 enum Encoded<C> {
     Command(C),
@@ -67,7 +67,7 @@ impl Body {
             Ok((Encoded::Tick, [])) => Self::Tick,
             Ok((Encoded::Bound(bound), [])) => Self::Bound(bound),
             Ok((Encoded::Version(version), [])) => Self::Version(version),
-            // More than this build knows of is as unknown as another command.
+            // A known command with trailing bytes is unknown too.
             Ok(_) | Err(_) => Self::Unknown(bytes.into()),
         }
     }
@@ -104,12 +104,11 @@ impl Visitor<'_> for Bytes {
 pub(crate) enum UnknownCommand {
     /// A command.
     #[error(
-        "the log holds a command that this version does not know, {name}: run the version that wrote it; to pass it \
-         over on all nodes, `keyraft cluster skip {name}`"
+        "the log holds a command that this version does not know, {name}: run the version that wrote it, or run `keyraft cluster skip {name}` on all nodes"
     )]
     Command {
-        /// Its index in the log and the beginning of its hash: `index-hash`. An operator who skips it names both, so
-        /// that a number mistyped passes nothing over.
+        /// Its log index and the start of its hash: `index-hash`. An operator must give both to skip it, so that a
+        /// mistyped index skips nothing.
         name: String,
     },
     /// The cluster's version.
@@ -118,9 +117,9 @@ pub(crate) enum UnknownCommand {
          nodes run"
     )]
     Version {
-        /// What the cluster has.
+        /// The cluster's version.
         has: u32,
-        /// What this build supports.
+        /// The highest version that this build supports.
         supports: u32,
     },
 }
@@ -132,7 +131,7 @@ impl UnknownCommand {
         Self::Command { name }
     }
 
-    /// By which it may be passed over, if it may.
+    /// Returns the name by which the entry can be skipped, if it can.
     pub(crate) fn name(&self) -> Option<&str> {
         match self {
             Self::Command { name } => Some(name),

@@ -1,9 +1,9 @@
-//! Fences: one entry that ends everything of a scope which began before it, however much that is.
+//! Fences: a single entry that ends everything in a scope that started before it, regardless of the amount.
 //!
-//! Every read and every command looks at them, so nothing fenced is alive from the moment the fence stands;
-//! a sweep removes the objects afterwards, a bounded number per entry. A fence takes a millisecond of its own
-//! (the clock moves on behind it), so that "began before" is never a question of equal times. Where sessions
-//! have rows a fence has one too, for those that are not in memory, and stays until it is written.
+//! Every read and command checks the fences, so a fence takes effect immediately; a sweep removes the objects
+//! afterwards, a bounded number per entry. Each fence has its own millisecond (the clock advances past it), so "started
+//! before" never involves equal times. If sessions are persisted, a fence has a row too, for the sessions that are not
+//! in memory, and is kept until that row is written.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::{
     session::{ClientSession, Kind, UserSession},
 };
 
-/// All fences, and the sweeps behind them.
+/// All fences and their sweeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fences {
     by_scope: BTreeMap<(FenceScope, Kind), Fence>,
@@ -29,7 +29,7 @@ pub(crate) struct Fences {
 /// One fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fence {
-    /// What began until then is over.
+    /// Everything that started up to this time is ended.
     pub(crate) at: UnixMs,
     /// The entry that set it.
     pub(crate) version: Version,
@@ -37,17 +37,17 @@ pub(crate) struct Fence {
     pub(crate) is_dirty: bool,
 }
 
-/// How far a sweep has come.
+/// The progress of a sweep.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Cursor {
     /// The slot it works on.
     pub(crate) slot: u16,
-    /// The last place within the scope's realm in that slot's index that it looked at.
+    /// The last visited position in that slot's index, within the scope's realm.
     pub(crate) after: Option<([u8; 4], Kind, Sid)>,
 }
 
 impl Fences {
-    /// How long a fence is remembered after its sweep: longer than any login in progress.
+    /// The time for which a fence is kept after its sweep, which exceeds the lifetime of any login in progress.
     pub(crate) const MEMORY: DurationMs = DurationMs(24 * 3_600_000);
 
     /// Whether there is none at all.
@@ -66,12 +66,12 @@ impl Fences {
         old
     }
 
-    /// The sweep to work on next.
+    /// Returns the sweep to work on next.
     pub(crate) fn next_sweep(&self) -> Option<((FenceScope, Kind), Cursor)> {
         self.sweeps.first_key_value().map(|(key, cursor)| (key.clone(), cursor.clone()))
     }
 
-    /// Notes how far a sweep has come; `None`: it is done.
+    /// Records the progress of a sweep; `None` if it is done.
     pub(crate) fn swept(&mut self, key: &(FenceScope, Kind), cursor: Option<Cursor>) {
         match cursor {
             Some(cursor) => drop(self.sweeps.insert(key.clone(), cursor)),
@@ -79,7 +79,7 @@ impl Fences {
         }
     }
 
-    /// The oldest fence, if it may be forgotten.
+    /// Returns the time of the oldest fence if it can be removed.
     fn oldest_done(&self, now: UnixMs) -> Option<UnixMs> {
         let (at, key) = self.by_time.first_key_value()?;
         let is_dirty = self.by_scope.get(key).is_some_and(|fence| fence.is_dirty);
@@ -87,35 +87,35 @@ impl Fences {
         (!is_needed).then_some(*at)
     }
 
-    /// Removes one fence that is swept, written and old; says whether there was one.
+    /// Removes one fence that is swept, written and old, and returns whether there was one.
     pub(crate) fn forget_one(&mut self, now: UnixMs) -> bool {
         let oldest = self.oldest_done(now).and_then(|at| self.by_time.remove(&at));
         oldest.is_some_and(|key| self.by_scope.remove(&key).is_some())
     }
 
-    /// Whether one may be forgotten.
+    /// Whether a fence can be removed.
     pub(crate) fn is_due(&self, now: UnixMs) -> bool {
         self.oldest_done(now).is_some()
     }
 
-    /// Whether objects of that realm may stand in the maps that are ended already.
+    /// Whether the maps may still hold ended objects of this realm.
     pub(crate) fn is_sweeping(&self, realm: &RealmId) -> bool {
         self.sweeps.keys().any(|(scope, _)| scope.realm() == realm)
     }
 
-    /// Whether a user session is behind a fence.
+    /// Whether a fence ends this user session.
     pub(crate) fn ends_session(&self, session: &UserSession) -> bool {
         self.ends_user(&session.realm, &session.user, session.kind, session.started)
     }
 
-    /// Whether what a user began at `began` is behind a fence of his or of his realm.
+    /// Whether a fence on the user or their realm ends something that started at `began`.
     pub(crate) fn ends_user(&self, realm: &RealmId, user: &UserId, kind: Kind, began: UnixMs) -> bool {
         !self.is_empty()
             && (self.ends(FenceScope::Realm(realm.clone()), kind, began)
                 || self.ends(FenceScope::User(realm.clone(), user.clone()), kind, began))
     }
 
-    /// Whether a client session is behind a fence of its client.
+    /// Whether a fence on its client ends this client session.
     pub(crate) fn ends_client(
         &self,
         session: &UserSession,
@@ -136,24 +136,24 @@ impl Fences {
         self.by_scope.get(&(scope, kind)).is_some_and(|fence| began <= fence.at)
     }
 
-    /// A fence.
+    /// Returns a fence.
     pub(crate) fn get(&self, key: &(FenceScope, Kind)) -> Option<&Fence> {
         self.by_scope.get(key)
     }
 
-    /// A fence, to note what is known of its row.
+    /// Returns a fence for updating its row status.
     pub(crate) fn get_mut(&mut self, key: &(FenceScope, Kind)) -> Option<&mut Fence> {
         self.by_scope.get_mut(key)
     }
 
-    /// All fences.
+    /// Iterates over all fences.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&(FenceScope, Kind), &Fence)> {
         self.by_scope.iter()
     }
 }
 
 impl FenceScope {
-    /// The realm that a scope lies in.
+    /// Returns the realm of the scope.
     pub fn realm(&self) -> &RealmId {
         match self {
             Self::Realm(realm)
@@ -163,7 +163,7 @@ impl FenceScope {
         }
     }
 
-    /// The one user of a scope, where it has one.
+    /// Returns the user of the scope, if it has one.
     pub fn user(&self) -> Option<&UserId> {
         match self {
             Self::User(_, user) | Self::ClientAtUser(_, user, _) => Some(user),
@@ -171,7 +171,7 @@ impl FenceScope {
         }
     }
 
-    /// The one client of a scope, where it has one.
+    /// Returns the client of the scope, if it has one.
     pub fn client(&self) -> Option<&ClientUuid> {
         match self {
             Self::Client(_, client) | Self::ClientAtUser(_, _, client) => Some(client),

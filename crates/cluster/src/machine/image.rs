@@ -1,7 +1,7 @@
-//! The state as a snapshot sees it: globals and slots, sharing all values with the state they came from.
+//! The state in snapshot form: globals and slots, which share their values with the live state.
 //!
-//! Indexes, counters, sizes, numbers of texts and orders of expiry are not stored: they follow from the
-//! objects, and a state that is read back makes them anew. Sessions are written unpacked, with their texts.
+//! Indexes, counters, sizes, interned string numbers and expiry orders are not stored. They are rebuilt from the
+//! objects when a snapshot is read. Sessions are written unpacked, with their strings.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -39,7 +39,7 @@ pub(crate) struct Image {
     names: Names,
 }
 
-/// What is not in slots.
+/// The state outside the slots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Globals {
     clock: UnixMs,
@@ -88,7 +88,7 @@ struct StoredTombstone {
 }
 
 impl Image {
-    /// The slots that hold anything. Each is let go of when it was given: a write to it copies it only until then.
+    /// Iterates over the non-empty slots. Each is released once yielded, after which writes no longer copy it.
     pub(crate) fn into_slots(self) -> impl Iterator<Item = SlotImage> {
         let Self { slots, names, .. } = self;
         (0..SLOTS)
@@ -138,7 +138,7 @@ impl SlotImage {
     }
 }
 
-/// The half of a hash that is kept, where snapshots have room for a whole one.
+/// Pads the stored half of a hash to the full size that snapshots use.
 fn whole(key: TakenKey) -> Hash {
     let mut hash = Hash::default();
     hash[..key.len()].copy_from_slice(&key);
@@ -153,7 +153,7 @@ impl StoredTombstone {
 }
 
 impl State {
-    /// The state as it stands, to be written down while it moves on.
+    /// Returns an image of the current state, which can be written while the state continues to change.
     pub(crate) fn image(&self) -> Image {
         let globals = Globals {
             clock: self.clock,
@@ -173,7 +173,7 @@ impl State {
         Image { globals, slots: self.slots.clone(), names: self.names.clone() }
     }
 
-    /// A state with those globals and empty slots.
+    /// Creates a state with these globals and empty slots.
     pub(crate) fn from_image(globals: Globals) -> Self {
         let Globals {
             clock,
@@ -218,18 +218,18 @@ impl State {
         state
     }
 
-    /// Puts a slot's objects.
+    /// Restores a slot's objects.
     ///
     /// # Errors
-    /// What is wrong with them, in words.
+    /// A description of the invalid data.
     pub(crate) fn put_slot(&mut self, slot: SlotImage) -> Result<(), &'static str> {
         let index = slot.index;
         if index >= SLOTS {
-            return Err("a slot that cannot be");
+            return Err("slot index out of range");
         }
         for (session, row) in slot.sessions {
             let sid = Sid::parse(&session.sid).filter(|sid| sid.slot() == index);
-            let sid = sid.ok_or("a session in a slot that is not its own")?;
+            let sid = sid.ok_or("a session is in the wrong slot")?;
             self.put_session(sid, &session, row);
         }
         for (key, stored) in slot.tombstones {

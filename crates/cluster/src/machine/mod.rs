@@ -1,9 +1,9 @@
-//! The state machine: applies entries of the log, one after the other, the same way on every node.
+//! The state machine: applies log entries in order, deterministically on every node.
 //!
-//! An entry carries its time; `clock = max(clock, time)` is part of the state and the only clock here. A
-//! command is decided first (`maps`, pure, under `catch_unwind`) and changes the state only afterwards, by
-//! [`change::Change`]s. Each entry also drops a bounded number of expired objects, so that no entry takes
-//! long. Nothing here reads a clock, draws a random number, or iterates in an order of chance.
+//! Each entry carries its time; `clock = max(clock, time)` is part of the state and the only clock here. A command is
+//! first decided (`maps`, pure, under `catch_unwind`) and only then changes the state, through [`change::Change`]s.
+//! Each entry also drops a bounded number of expired objects, so that no entry takes long. Nothing here reads a clock,
+//! generates random numbers or iterates in a nondeterministic order.
 
 mod alter;
 pub(crate) mod change;

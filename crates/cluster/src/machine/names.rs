@@ -1,15 +1,15 @@
-//! Texts that many sessions share: each is held once, under a number that the packed sessions carry.
+//! Interns strings that many sessions share. Each is stored once, under a number that packed sessions refer to.
 //!
-//! Numbers are a node's own: two nodes with equal states may number differently, one after a snapshot does. So
-//! nothing that the log decides may depend on them, neither an order nor a size; snapshots carry the texts.
-//! Texts are counted, and go with the last session that has them. They lie in 256 parts behind `Arc`s, so that
-//! a snapshot in the making costs the copy of those parts that change meanwhile.
+//! Numbers are local to a node: equal states may number differently, for example after a snapshot. No replicated
+//! decision may therefore depend on them, neither an order nor a size; snapshots contain the strings. Strings are
+//! reference-counted and dropped with their last session. They are split into 256 parts behind `Arc`s, so that a
+//! snapshot in progress costs only a copy of the parts that change meanwhile.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 const PARTS: u32 = 256;
 
-/// All shared texts.
+/// All interned strings.
 #[derive(Clone, Debug)]
 pub(crate) struct Names {
     parts: Vec<Arc<Part>>,
@@ -37,7 +37,7 @@ impl Default for Names {
 }
 
 impl Names {
-    /// Holds a text once more and returns its number.
+    /// Adds a reference to a string and returns its number.
     pub(crate) fn hold(&mut self, text: &str) -> u32 {
         let index = part_of(text);
         let part = Arc::make_mut(&mut self.parts[index as usize]);
@@ -56,14 +56,14 @@ impl Names {
             place
         } else {
             part.held.push(held);
-            u32::try_from(part.held.len() - 1).expect("fewer texts than bytes of memory")
+            u32::try_from(part.held.len() - 1).expect("there are fewer strings than bytes of memory")
         };
         let number = place * PARTS + index;
         part.by_text.insert(text, number);
         number
     }
 
-    /// Gives a text back.
+    /// Releases a reference to a string.
     pub(crate) fn release(&mut self, number: u32) {
         let (index, place) = ((number % PARTS) as usize, number / PARTS);
         let part = Arc::make_mut(&mut self.parts[index]);
@@ -80,25 +80,25 @@ impl Names {
         }
     }
 
-    /// The number of a text that is held.
+    /// Returns the number of an interned string.
     pub(crate) fn find(&self, text: &str) -> Option<u32> {
         self.parts[part_of(text) as usize].by_text.get(text).copied()
     }
 
-    /// The text of a number; empty for one that is not held, which no packed session carries.
+    /// Returns the string with this number; empty for an unused number, which no packed session contains.
     pub(crate) fn text(&self, number: u32) -> &str {
         let part = &self.parts[(number % PARTS) as usize];
         let held = part.held.get((number / PARTS) as usize).and_then(Option::as_ref);
         held.map_or("", |held| &held.text)
     }
 
-    /// How many texts there are, and their length together: the same on every node.
+    /// Returns the count and total length of the strings, which are equal on every node.
     pub(crate) fn size(&self) -> (u64, u64) {
         (self.count, self.bytes)
     }
 }
 
-/// FNV-1a, to spread texts over the parts; whoever makes them collide gains nothing.
+/// Picks a string's part with FNV-1a. Forcing collisions gains an attacker nothing.
 fn part_of(text: &str) -> u32 {
     let hash =
         text.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));

@@ -1,4 +1,4 @@
-//! Exactly once: the answers that each node may still ask for again.
+//! Deduplicates commands by retaining the responses that each node may still retry for.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,21 +10,21 @@ use crate::{
     machine::Entry,
 };
 
-/// Answers by the node that asked.
+/// Responses by originating node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Origins(BTreeMap<u64, Origin>);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Origin {
     boot: u64,
-    /// Everything below has been answered and forgotten.
+    /// All lower sequence numbers have been acknowledged and dropped.
     oldest: u64,
     answers: BTreeMap<u64, Arc<Outcome>>,
 }
 
 impl Origins {
-    /// The answer that this entry already got. One whose answer was given and forgotten, or that an earlier
-    /// start of its node sent, is a ghost on the wire: it fails and changes nothing.
+    /// Returns the response if this entry is a duplicate. A stale duplicate, whose response was already dropped or
+    /// which comes from an earlier boot, fails and changes nothing.
     pub(crate) fn answered(&self, entry: &Entry) -> Option<Arc<Outcome>> {
         let origin = self.0.get(&entry.origin)?;
         if entry.boot > origin.boot || lab::is_planted(Plant::NoWindow) {
@@ -36,7 +36,7 @@ impl Origins {
         origin.answers.get(&entry.sequence).cloned()
     }
 
-    /// Keeps an answer until its node says that it arrived.
+    /// Retains a response until its node acknowledges it.
     pub(crate) fn keep(&mut self, entry: &Entry, outcome: Arc<Outcome>) {
         let origin = self.0.entry(entry.origin).or_default();
         if entry.boot > origin.boot {

@@ -1,6 +1,6 @@
-//! Rows that a restored database refuses: it is written again, and read again, without them.
+//! Handles rows that a restored database rejects: the resync finishes, and loads resume, without them.
 //!
-//! That is safe as for any change that is not written yet: what is dirty stays in memory, which is asked first.
+//! This is as safe as any other unwritten change: dirty objects stay in memory, which is consulted first.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::{
 };
 
 impl State {
-    /// Gives a row that is waited for the present version.
+    /// Gives the current version to a row that the resync is waiting for.
     pub(super) fn postpone(&mut self, key: RowKey) {
         let Some(up_to) = self.redo.as_ref().map(|redo| redo.up_to) else { return };
         let version = self.version();

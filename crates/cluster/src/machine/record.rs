@@ -24,16 +24,16 @@ pub(crate) struct Code {
 /// Whether a code can still be redeemed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum CodeState {
-    /// Not presented yet.
+    /// Not yet presented.
     Fresh { redirect_uri: Option<String>, challenge: Option<Challenge>, notes: Notes },
-    /// Redeemed then: presented again, it ends what was made of it.
+    /// Redeemed at this time. Presenting it again ends the client session that it created.
     Redeemed { at: UnixMs },
-    /// Presented wrongly; nothing was made of it.
+    /// Invalidated by a failed attempt; no tokens were issued.
     Burnt,
 }
 
 impl Code {
-    /// A code as it is issued.
+    /// Creates a newly issued code.
     pub(crate) fn fresh(sid: Sid, new: &NewCode, now: UnixMs) -> Self {
         Self {
             sid,
@@ -48,17 +48,17 @@ impl Code {
         }
     }
 
-    /// The marker that stays until the code would have expired.
+    /// Returns the marker that stays until the code would have expired.
     pub(crate) fn marked(&self, state: CodeState) -> Self {
         Self { client: self.client.clone(), state, ..*self }
     }
 }
 
-/// The first half of the hash of what was taken. Whoever wants two of his own to be one, which gets him a refusal, needs
-/// 2^64 tries; whoever wants one of his to be another's needs 2^128.
+/// The first half of the hash of a single-use value. Colliding two of one's own values, which only causes a rejection,
+/// takes 2^64 tries; colliding with another party's takes 2^128.
 pub(crate) type TakenKey = [u8; 16];
 
-/// Something taken once. Bytes without gaps: each login leaves one for half an hour.
+/// The marker of a consumed single-use value. It has no padding, because each login leaves one for half an hour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Taken {
     realm: [u8; 4],
@@ -66,62 +66,64 @@ pub(crate) struct Taken {
 }
 
 impl Taken {
-    /// Taken until then, for the realm whose id has that number.
+    /// Creates a marker for the realm with this interned number.
     pub(crate) fn new(realm: u32, expires: UnixMs) -> Self {
         Self { realm: realm.to_be_bytes(), expires: expires.0.to_be_bytes() }
     }
 
-    /// The number of its realm's id, by which it is charged.
+    /// Returns the interned number of the realm that it is charged to.
     pub(crate) fn realm(self) -> u32 {
         u32::from_be_bytes(self.realm)
     }
 
-    /// Until when.
+    /// Returns its expiry.
     pub(crate) fn expires(self) -> UnixMs {
         UnixMs(i64::from_be_bytes(self.expires))
     }
 }
 
-/// A session that has ended: what its row needs, for as long as a row or a leader may speak of it as alive.
+/// An ended session with the data that its row needs, kept for as long as a row or a leader could still present it as
+/// live.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Tombstone {
-    /// The number of its realm's id.
+    /// The interned number of its realm ID.
     pub(crate) realm: u32,
     pub(crate) user: Compact,
     pub(crate) started: UnixMs,
-    /// Whatever speaks of the session as alive has expired by then.
+    /// The time by which everything that presents the session as live has expired.
     pub(crate) until: UnixMs,
-    /// When it is looked whether it can go.
+    /// The time of the next check for whether it can be dropped.
     pub(crate) due: UnixMs,
     pub(crate) version: Version,
     pub(crate) is_dirty: bool,
 }
 
 impl Tombstone {
-    /// Whether it only notes, for a while, that the database has nothing alive of that session.
+    /// Whether it only records, temporarily, that the database has no live row for the session.
     pub(crate) fn is_note(&self) -> bool {
         self.version == Version::default()
     }
 }
 
-/// Failures of one user, with what is needed to let them lapse without a caller.
+/// The login failures of one user, with the data needed to expire them without a command.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Failures {
     pub(crate) value: LoginFailures,
-    /// The realm's policy at the last command: attempts that nobody settles are judged by it.
+    /// The realm's policy at the last command, which applies to attempts that are never settled.
     pub(crate) policy: AttemptPolicy,
 }
 
 impl Failures {
-    /// How long an attempt may be in flight before it counts as failed.
+    /// The time after which an attempt in flight counts as failed.
     pub(crate) const IN_FLIGHT: DurationMs = DurationMs(10_000);
 
-    /// When the oldest attempt in flight counts as failed.
+    /// Returns the time at which the oldest attempt in flight counts as failed.
     pub(crate) fn lapse(&self) -> Option<UnixMs> {
         self.value.reserved.iter().map(|(_, since)| since.plus(Self::IN_FLIGHT)).min()
     }
 
-    /// When this says nothing any more: the failures are too old to count and no lockout is in force.
+    /// Returns the time at which this record becomes obsolete: the failures are too old to count and no lockout is in
+    /// force.
     pub(crate) fn forgotten(&self) -> UnixMs {
         if self.policy.is_only_permanent() && self.value.failures > 0 {
             return UnixMs(i64::MAX);
@@ -129,13 +131,13 @@ impl Failures {
         self.value.last_failure.plus(self.policy.max_delta).max(self.value.not_before)
     }
 
-    /// When somebody must look at it again.
+    /// Returns the time at which it must be checked again.
     pub(crate) fn due(&self) -> UnixMs {
         self.lapse().unwrap_or_else(|| self.forgotten())
     }
 }
 
-/// What a login in progress keeps.
+/// Data stored for a login in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pending {
     pub(crate) realm: RealmId,
@@ -144,8 +146,8 @@ pub(crate) struct Pending {
     pub(crate) value: Vec<u8>,
 }
 
-/// A device's request and what was decided about it.
-#[expect(clippy::struct_field_names, reason = "RFC 8628 calls it so")]
+/// A device authorization request and its decision.
+#[expect(clippy::struct_field_names, reason = "the names come from RFC 8628")]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Device {
     pub(crate) realm: RealmId,
@@ -160,14 +162,14 @@ pub(crate) struct Device {
     pub(crate) state: DeviceState,
 }
 
-/// How far a device's request is.
+/// The state of a device authorization request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DeviceState {
-    /// Nobody has decided.
+    /// The user has not decided.
     Waiting,
-    /// Decided, and not asked for yet.
+    /// Decided, but not yet polled.
     Decided(DeviceDecision),
-    /// The device has its answer; stays until the codes would have expired.
+    /// The device has received the decision. Kept until the codes would have expired.
     Spent,
 }
 
@@ -181,17 +183,17 @@ pub(crate) struct Pushed {
     pub(crate) value: Vec<u8>,
 }
 
-/// A notice and its row.
+/// A logout notification and the status of its row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OutboxEntry {
     pub(crate) notice: Notice,
-    /// Whether it is done with; it stays until its row says so too.
+    /// Whether it is settled. It stays until its row is updated too.
     pub(crate) is_settled: bool,
     pub(crate) version: Version,
     pub(crate) is_dirty: bool,
 }
 
-/// A job's holder.
+/// The lease on a job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lease {
     pub(crate) holder: String,

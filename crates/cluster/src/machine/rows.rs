@@ -1,8 +1,8 @@
-//! What is known of the database, as part of the state: what it lacks, what it holds, what only it holds.
+//! The replicated view of the database: which objects it lacks, which it holds, and which only it holds.
 //!
-//! An object is dirty from the change that its row must show until a `MarkPersisted` says that it does; only
-//! clean ones are evicted. After a restore everything is made dirty again, a bounded number per entry and
-//! never more at once than the leader writes in a few seconds: ends first, and when those are written the rest.
+//! An object is dirty from a change that its row must reflect until `MarkPersisted` confirms the write; only clean
+//! objects are evicted. After a database restore, a resync marks everything dirty again: a bounded number per entry,
+//! and never more at once than the leader writes in a few seconds. Ends come first, and the rest once they are written.
 
 use std::{ops::Bound, sync::Arc};
 
@@ -25,22 +25,22 @@ use crate::{
     session::{Kind, UserSession},
 };
 
-/// Everything is being made dirty again.
+/// A resync in progress, which marks everything dirty again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Redo {
-    /// What was changed later is dirty by itself.
+    /// Objects changed after this version are dirty anyway.
     pub(crate) up_to: Version,
-    /// Whether the ends are written and the rest is on.
+    /// Whether the ends are written and the rest is in progress.
     pub(crate) ends_done: bool,
-    /// The place it has come to; `None`: through with this part, waiting for it to be written.
+    /// The current position; `None` if this phase is fully marked and waits to be written.
     pub(crate) place: Option<(u16, Option<SessionKey>)>,
 }
 
-/// Objects that one entry looks at.
+/// The number of objects that one entry visits.
 const LOOKS: usize = 256;
-/// So many dirty objects are enough at a time.
+/// The number of dirty objects at which a resync pauses.
 const ENOUGH: usize = 10_000;
-/// How long it is remembered that there is no row of a session.
+/// The time for which the absence of a session's row is cached.
 const ABSENCE: DurationMs = DurationMs(60_000);
 
 impl State {
@@ -53,7 +53,7 @@ impl State {
             && !slot.tombstones.contains_key(&key)
     }
 
-    /// Says which maps have rows.
+    /// Sets which maps are persisted.
     pub(crate) fn set_durable(&mut self, durable: Durability) {
         let adds = durable.adds_to(self.durable);
         self.durable = durable;
@@ -62,7 +62,7 @@ impl State {
         }
     }
 
-    /// Begins to make everything dirty again.
+    /// Starts a resync.
     pub(crate) fn begin_redo(&mut self) {
         self.redo = Some(Redo { up_to: self.version(), ends_done: false, place: Some((0, None)) });
     }
@@ -70,14 +70,14 @@ impl State {
     /// Begins an epoch.
     pub(crate) fn begin_epoch(&mut self, number: u64, over_rows: bool) {
         self.epoch = Epoch { number, began: Some(self.clock), over_rows };
-        // Its millisecond is over: what is issued from here on is of the epoch.
+        // Advance past this millisecond, so that everything issued from now on belongs to the new epoch.
         self.clock = UnixMs(self.clock.0.saturating_add(1));
     }
 
-    /// Notes what the database holds.
+    /// Records the row versions that the database holds.
     pub(crate) fn note_persisted(&mut self, rows: &[(RowKey, Version)], position: Version) {
         self.persisted = self.persisted.max(position);
-        // Written before the database was restored, and so lost perhaps.
+        // Written before the database was restored, so possibly lost.
         if self.redo.as_ref().is_some_and(|redo| position < redo.up_to) {
             return;
         }
@@ -135,13 +135,13 @@ impl State {
         let entry = (!entry.is_settled)
             .then(|| Arc::new(OutboxEntry { is_dirty: false, ..OutboxEntry::clone(&entry) }));
         if entry.is_none() {
-            // Its row was read before this perhaps, and is on its way here.
+            // A load of its row may have been read earlier and still be in flight.
             self.mark_slot(0);
         }
         self.change(crate::machine::change::Change::Notice { id, entry });
     }
 
-    /// Drops a session from memory, or has its row follow first where that does not show the last use.
+    /// Evicts a session, or marks it dirty first if its row does not reflect the last use.
     pub(crate) fn evict(&mut self, key: SessionKey) {
         let Some(old) = self.slot(key.0.slot()).sessions.get(&key) else { return };
         if old.row.is_behind {
@@ -156,18 +156,18 @@ impl State {
         self.mark_slot(key.0.slot());
     }
 
-    /// Brings a session back into memory.
+    /// Loads a session back into memory.
     pub(crate) fn load(&mut self, sid: Sid, session: &UserSession, version: Option<Version>) {
         let is_dirty = version.is_none() && self.durable.of(session.kind);
         let version = version.unwrap_or_else(|| self.version());
         let row =
             RowMark { version, is_dirty, is_behind: false, least: session.expires, most: session.expires };
-        // A note that there was none, overtaken by a proof.
+        // A proven later use overrides an absence marker.
         self.remove_tombstone((sid, session.kind));
         self.put_session(sid, session, row);
     }
 
-    /// Notes that there is no row of a session.
+    /// Records that a session has no row.
     pub(crate) fn note_absence(&mut self, key: SessionKey) {
         let until = self.clock.plus(ABSENCE);
         let tombstone = Tombstone {
@@ -182,7 +182,7 @@ impl State {
         self.put_tombstone(key, tombstone);
     }
 
-    /// Makes a standing session dirty, as of that version.
+    /// Marks an existing session dirty as of this version.
     pub(super) fn make_dirty(&mut self, key: SessionKey, version: Version) {
         let Some(row) = self.slot(key.0.slot()).sessions.get(&key).map(|session| session.row) else { return };
         if row.is_dirty {
@@ -197,12 +197,12 @@ impl State {
         self.dirty.add(Rank::Rest, version, DirtyKey::Session(key.0, key.1));
     }
 
-    /// Whether sessions may not be loaded: what the database says may be of the past.
+    /// Whether loads are suspended because the database may be stale.
     pub(crate) fn are_loads_held(&self) -> bool {
         self.redo.is_some()
     }
 
-    /// Whether an entry would find something to make dirty again.
+    /// Whether the next entry has resync work to do.
     pub(crate) fn is_redo_due(&self) -> bool {
         self.redo.as_ref().is_some_and(|redo| {
             if redo.place.is_some() { self.dirty.len() < ENOUGH } else { !self.waits(redo) }
@@ -214,7 +214,7 @@ impl State {
             || (redo.ends_done && self.dirty.waits(Rank::Rest, redo.up_to))
     }
 
-    /// Goes on making things dirty again.
+    /// Continues the resync.
     pub(crate) fn run_redo(&mut self) {
         if !self.is_redo_due() {
             return;
@@ -230,7 +230,7 @@ impl State {
         }
     }
 
-    /// Makes a share of the sessions, or of the ends, dirty; returns the next place.
+    /// Marks a batch of sessions or tombstones dirty, and returns the next position.
     fn redo_from(
         &mut self,
         mut place: (u16, Option<SessionKey>),
@@ -256,7 +256,7 @@ impl State {
         }
     }
 
-    /// The next sessions, or ends, of a slot, at most `max`.
+    /// Returns at most `max` of the next sessions or tombstones of a slot.
     fn redo_keys(
         &self,
         (slot, after): (u16, Option<SessionKey>),
@@ -281,7 +281,7 @@ impl State {
             if let Some(session) = slot.sessions.get(&key)
                 && !session.row.is_dirty
             {
-                // A row of its version may be there; it must not be taken for one that shows a later use.
+                // A row with its version may exist, and must not be mistaken for one that reflects the later use.
                 let version = if session.row.is_behind { self.version() } else { session.row.version };
                 self.make_dirty(key, version);
             }
@@ -299,7 +299,7 @@ impl State {
         }
     }
 
-    /// Makes fences and notices dirty: there are few of them.
+    /// Marks fences and notifications dirty all at once, since there are few.
     fn redo_few(&mut self, ends_done: bool) {
         if ends_done {
             if self.durable.outbox {
@@ -323,7 +323,7 @@ impl State {
         }
     }
 
-    /// What is to be written next, the most urgent first.
+    /// Returns the next rows to write, most urgent first.
     pub(crate) fn dirty_rows(&self, max: usize) -> Vec<Row> {
         self.dirty
             .iter()
@@ -332,7 +332,7 @@ impl State {
             .collect()
     }
 
-    /// The row of a change.
+    /// Builds the row for a change.
     pub(crate) fn row_of(&self, rank: Rank, version: Version, key: &DirtyKey) -> Option<Row> {
         let now = self.clock;
         match key {
@@ -380,7 +380,7 @@ impl State {
         }
     }
 
-    /// Whether a session may be dropped from memory: its row shows it, and nobody used it lately.
+    /// Whether a session can be evicted: its row is up to date and it has not been used recently.
     pub(crate) fn is_cold(&self, key: SessionKey) -> bool {
         let session = self.slot(key.0.slot()).sessions.get(&key);
         session.is_some_and(|session| {
@@ -389,8 +389,8 @@ impl State {
         })
     }
 
-    /// The sessions of some slots that may be dropped and were not used for longest, at most `max`; and the slot
-    /// to go on with. Where only some realms hold too much, theirs.
+    /// Returns at most `max` least recently used evictable sessions from some slots, and the slot to continue with. If
+    /// only some realms are over their share, returns only theirs.
     pub(crate) fn evictable(&self, from_slot: u16, max: usize) -> (Vec<SessionKey>, u16) {
         let crowded = room::crowded(self);
         let gives_way = |realm: u32| crowded.is_empty() || crowded.contains(&realm);
@@ -400,7 +400,7 @@ impl State {
             let cold = theirs.filter(|(key, _)| self.is_cold(**key));
             found.extend(cold.map(|(key, session)| (session.last_use, *key)));
             slot = (slot + 1) % SLOTS;
-            // Of twice as many the half that is colder goes.
+            // Collect twice as many and evict the colder half.
             if found.len() >= max.saturating_mul(2) {
                 break;
             }
@@ -411,6 +411,8 @@ impl State {
     }
 }
 
-/// Not used for so long, a session may be dropped from memory. Not more: who signs in faster than what is there grows cold
-/// would be refused. Of a session that began just now a code is about to be redeemed.
+/// The idle time after which a session can be evicted.
+///
+/// With a longer time, logins would be rejected when they arrive faster than sessions go cold. With none, a new session
+/// could be evicted just before its code is redeemed.
 const COLD: DurationMs = DurationMs(5_000);

@@ -1,7 +1,7 @@
-//! Entries that an operator told the nodes to pass over: a file of their names, one a line, in each data folder.
+//! Entries that an operator marked to be skipped: a file in each data folder with one name per line.
 //!
-//! It must be the same on all nodes: an entry that one passes over and another applies parts their states. So
-//! only entries that a node cannot read are looked up here, by index and hash.
+//! The file must be identical on all nodes, because states diverge if one node skips an entry that another applies.
+//! Only entries that a node cannot decode are therefore looked up here, by index and hash.
 
 use std::{
     collections::BTreeSet,
@@ -14,12 +14,12 @@ use crate::machine::entry::UnknownCommand;
 
 const NAME: &str = "skip";
 
-/// The names of entries to pass over.
+/// The names of the entries to skip.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Skips(BTreeSet<String>);
 
 impl Skips {
-    /// Reads a data folder's file; none is the same as an empty one. Blocking.
+    /// Reads a data folder's file; a missing file counts as empty. Blocking.
     pub(crate) fn load(dir: &Path) -> io::Result<Self> {
         match fs::read_to_string(dir.join(NAME)) {
             Ok(text) => Ok(Self(
@@ -33,7 +33,7 @@ impl Skips {
     /// Adds a name to a data folder's file; in force from the node's next start. Blocking.
     ///
     /// # Errors
-    /// For a text that is no name of an entry, and when the file cannot be written.
+    /// If `name` is not a valid entry name, or the file cannot be written.
     pub(crate) fn add(dir: &Path, name: &str) -> io::Result<()> {
         let is_name = name.split_once('-').is_some_and(|(index, hash)| {
             index.parse::<u64>().is_ok()
@@ -48,7 +48,7 @@ impl Skips {
         file.sync_all()
     }
 
-    /// Whether an entry is to be passed over.
+    /// Whether an entry is to be skipped.
     pub(crate) fn has(&self, unknown: &UnknownCommand) -> bool {
         unknown.name().is_some_and(|name| self.0.contains(name))
     }

@@ -1,8 +1,8 @@
-//! One of 1,024 slots: its piece of every map, the indexes over it, and what is due in it, in order.
+//! One of 1,024 slots: its share of every map, the indexes over it, and its expiry order.
 //!
-//! Only `put` and `remove` functions of this file change a map, so that indexes and the order of expiry can
-//! never disagree with it. Keys of indexes are bytes without gaps: they are most of what a session costs beside
-//! itself. A snapshot shares a slot; of one that is written meanwhile only the pieces that are written are copied.
+//! Only the `put` and `remove` functions of this file change a map, so the indexes and the expiry order always agree
+//! with it. Index keys have no padding, because they are most of a session's overhead. A snapshot shares a slot; a
+//! concurrent write copies only the chunks that it changes.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,12 +19,14 @@ use crate::{
     session::Kind,
 };
 
-/// Where a session is found: its handle and which of the two.
+/// The key of a session: its ID and kind.
 pub(crate) type SessionKey = (Sid, Kind);
 
-/// A place in the index of sessions by user. Realms are numbered by each node; within a realm the order is the
-/// same on every node, and nothing looks across realms. The handle's first bytes stand for it: the two sessions of a
-/// handle share a place, and which of them is there the map says.
+/// A key in the index of sessions by user.
+///
+/// Realm numbers are local to a node, but the order within a realm is equal on every node, and nothing iterates across
+/// realms. The key holds only a prefix of the session ID. The online and offline session of an ID share a key, and the
+/// map determines which of them exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ByUser {
     pub(crate) realm: [u8; 4],
@@ -32,7 +34,7 @@ pub(crate) struct ByUser {
     pub(crate) sid: [u8; 8],
 }
 
-/// A place in the index of sessions by client; as [`ByUser`].
+/// A key in the index of sessions by client; like [`ByUser`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ByClient {
     realm: [u8; 4],
@@ -40,8 +42,8 @@ pub(crate) struct ByClient {
     sid: [u8; 8],
 }
 
-/// A place in the order of expiry of objects that there are many of: the time in big-endian, so that its bytes order as
-/// it does, and the first bytes of the key. Objects that share both share the place.
+/// A key in the expiry order of numerous objects: the time in big-endian, so that its bytes sort correctly, and a
+/// prefix of the object's key. Objects that share both share this key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ShortDue {
     at: [u8; 8],
@@ -73,7 +75,7 @@ pub(crate) enum Due {
     Notice(u64),
 }
 
-/// See the head of this file.
+/// The objects and indexes of one slot.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Slot {
     pub(crate) sessions: Sorted<SessionKey, Packed>,
@@ -83,18 +85,18 @@ pub(crate) struct Slot {
     pub(crate) failures: BTreeMap<(RealmId, UserId), Arc<Failures>>,
     pub(crate) revocations: BTreeMap<Hash, UnixMs>,
     pub(crate) pending: BTreeMap<(Hash, PendingKind), Arc<Pending>>,
-    /// By the user code's place.
+    /// Keyed by the hash of realm and user code.
     pub(crate) devices: BTreeMap<Hash, Arc<Device>>,
     /// From a device code to its request.
     pub(crate) by_device_code: BTreeMap<Hash, Hash>,
     pub(crate) pushed: BTreeMap<Hash, Arc<Pushed>>,
-    /// In slot 0 alone.
+    /// Used only in slot 0.
     pub(crate) outbox: BTreeMap<u64, Arc<OutboxEntry>>,
     pub(crate) by_user: Sorted<ByUser>,
     pub(crate) by_client: Sorted<ByClient>,
-    /// The last entry that ended or evicted something here: what was read before it may be of the past.
+    /// The last entry that ended or evicted something here. Rows read before it may be stale.
     pub(crate) mark: u64,
-    /// No row of what was evicted from here expires later.
+    /// An upper bound on the expiry of the rows of sessions evicted from here.
     pub(crate) stored_until: UnixMs,
     due_sessions: Sorted<ShortDue>,
     due_taken: Sorted<ShortDue>,
@@ -102,13 +104,13 @@ pub(crate) struct Slot {
 }
 
 impl Slot {
-    /// When the next object falls due.
+    /// Returns the time at which the next object is due.
     pub(crate) fn next_due(&self) -> Option<UnixMs> {
         let short = self.due_sessions.first().into_iter().chain(self.due_taken.first());
         short.map(|(due, ())| due.at()).chain(self.due.first().map(|((at, _), ())| *at)).min()
     }
 
-    /// The object that is due at `now` for longest.
+    /// Returns the object that has been due the longest at `now`.
     pub(crate) fn first_due(&self, now: UnixMs) -> Option<Due> {
         let session = self.due_sessions.first().and_then(|(due, ())| {
             let (sid, kind) = self.sessions_like(due.key).find(|(_, one)| one.due == due.at())?.0;
@@ -127,7 +129,7 @@ impl Slot {
         self.sessions.range((low, Kind::Online)..=(high, Kind::Offline))
     }
 
-    /// The sessions at a place of the index by user, in their order.
+    /// Returns the sessions under a key of the index by user, in order.
     pub(crate) fn sessions_at(&self, place: ByUser) -> impl Iterator<Item = SessionKey> {
         let is_there =
             move |one: &Packed| one.realm.to_be_bytes() == place.realm && one.user_tag == place.user;
@@ -142,7 +144,7 @@ impl Slot {
         self.sessions_like(place.sid).filter(move |(_, one)| is_there(one)).map(|(key, _)| *key)
     }
 
-    /// The sessions of a realm, by the number of its id.
+    /// Returns the sessions of the realm with this interned number.
     pub(crate) fn sessions_of_realm(&self, realm: u32) -> impl Iterator<Item = SessionKey> {
         let realm = realm.to_be_bytes();
         let from = ByUser { realm, user: [0; 4], sid: [0; 8] };
@@ -150,13 +152,13 @@ impl Slot {
         self.by_user.range(from..=to).flat_map(|(place, ())| self.sessions_at(*place))
     }
 
-    /// The sessions that may be of a user: there may be others of the same place.
+    /// Returns the sessions with a user's tag, which may include those of other users.
     pub(crate) fn sessions_of_user(&self, realm: u32, user: [u8; 4]) -> impl Iterator<Item = SessionKey> {
         let at = move |sid| ByUser { realm: realm.to_be_bytes(), user, sid };
         self.by_user.range(at([0; 8])..=at([0xff; 8])).flat_map(|(place, ())| self.sessions_at(*place))
     }
 
-    /// The sessions that a client has a part in.
+    /// Returns the sessions that contain a client session of this client.
     pub(crate) fn sessions_of_client(&self, realm: u32, client: u32) -> impl Iterator<Item = SessionKey> {
         let at = move |sid| ByClient { realm: realm.to_be_bytes(), client: client.to_be_bytes(), sid };
         self.by_client.range(at([0; 8])..=at([0xff; 8])).flat_map(|(place, ())| self.sessions_with(*place))
@@ -169,9 +171,9 @@ impl Slot {
         self.taken.range(low..=high)
     }
 
-    /// Puts a session and returns the one it replaces.
+    /// Stores a session and returns the one it replaces.
     pub(crate) fn put_session(&mut self, key: SessionKey, session: Packed) -> Option<Packed> {
-        // Most writes are of a session that is there, and move nothing but its end.
+        // Most writes update an existing session and change only its expiry.
         if let Some(there) = self.sessions.get_mut(&key)
             && there.is_found_like(&session)
         {
@@ -210,14 +212,14 @@ impl Slot {
         Some(old)
     }
 
-    /// Forgets that a session was due then, unless another of its place is.
+    /// Removes a session from the expiry order, unless another session shares its key there.
     fn forget_due_session(&mut self, (sid, _): SessionKey, due: UnixMs) {
         if !self.sessions_like(sid.prefix()).any(|(_, other)| other.due == due) {
             self.due_sessions.remove(&ShortDue::new(due, sid.prefix()));
         }
     }
 
-    /// Notes that a session has ended; returns an earlier note.
+    /// Stores a tombstone and returns the one it replaces.
     pub(crate) fn put_tombstone(&mut self, key: SessionKey, tombstone: Tombstone) -> Option<Tombstone> {
         let old = self.remove_tombstone(key);
         self.due.insert((tombstone.due, Due::Tombstone(key.0, key.1)), ());
@@ -225,14 +227,14 @@ impl Slot {
         old
     }
 
-    /// Forgets that a session has ended.
+    /// Removes a tombstone.
     pub(crate) fn remove_tombstone(&mut self, key: SessionKey) -> Option<Tombstone> {
         let old = self.tombstones.remove(&key)?;
         self.due.remove(&(old.due, Due::Tombstone(key.0, key.1)));
         Some(old)
     }
 
-    /// Puts a code or its marker and returns what it replaces.
+    /// Stores a code or its marker and returns the one it replaces.
     pub(crate) fn put_code(&mut self, hash: Hash, code: Arc<Code>) -> Option<Arc<Code>> {
         let old = self.remove_code(hash);
         self.due.insert((code.expires, Due::Code(hash)), ());
@@ -247,7 +249,7 @@ impl Slot {
         Some(old)
     }
 
-    /// Notes that something was taken; returns an earlier note.
+    /// Stores a single-use marker and returns the one it replaces.
     pub(crate) fn put_taken(&mut self, key: TakenKey, taken: Taken) -> Option<Taken> {
         let old = self.remove_taken(key);
         self.due_taken.insert(ShortDue::new(taken.expires(), start_of(key)), ());
@@ -255,7 +257,7 @@ impl Slot {
         old
     }
 
-    /// Forgets that something was taken.
+    /// Removes a single-use marker.
     pub(crate) fn remove_taken(&mut self, key: TakenKey) -> Option<Taken> {
         let old = self.taken.remove(&key)?;
         let start = start_of(key);
@@ -265,7 +267,7 @@ impl Slot {
         Some(old)
     }
 
-    /// Puts a user's failures and returns what they replace.
+    /// Stores a user's login failures and returns the previous ones.
     pub(crate) fn put_failures(
         &mut self,
         key: (RealmId, UserId),
@@ -277,14 +279,14 @@ impl Slot {
         old
     }
 
-    /// Forgets a user's failures.
+    /// Removes a user's login failures.
     pub(crate) fn remove_failures(&mut self, key: &(RealmId, UserId)) -> Option<Arc<Failures>> {
         let old = self.failures.remove(key)?;
         self.due.remove(&(old.due(), Due::Failures(key.0.clone(), key.1.clone())));
         Some(old)
     }
 
-    /// Revokes a token; returns an earlier revocation's end.
+    /// Revokes a token and returns the expiry of an earlier revocation.
     pub(crate) fn put_revocation(&mut self, key: Hash, until: UnixMs) -> Option<UnixMs> {
         let old = self.remove_revocation(key);
         self.due.insert((until, Due::Revocation(key)), ());
@@ -292,14 +294,14 @@ impl Slot {
         old
     }
 
-    /// Forgets a revocation.
+    /// Removes a revocation.
     pub(crate) fn remove_revocation(&mut self, key: Hash) -> Option<UnixMs> {
         let old = self.revocations.remove(&key)?;
         self.due.remove(&(old, Due::Revocation(key)));
         Some(old)
     }
 
-    /// Keeps something for a login in progress; returns what it replaces.
+    /// Stores data for a login in progress and returns the previous data.
     pub(crate) fn put_pending(
         &mut self,
         key: (Hash, PendingKind),
@@ -311,14 +313,14 @@ impl Slot {
         old
     }
 
-    /// Takes out what was kept for a login in progress.
+    /// Removes the data of a login in progress.
     pub(crate) fn remove_pending(&mut self, key: (Hash, PendingKind)) -> Option<Arc<Pending>> {
         let old = self.pending.remove(&key)?;
         self.due.remove(&(old.expires, Due::Pending(key.0, key.1)));
         Some(old)
     }
 
-    /// Puts a device's request; returns what it replaces.
+    /// Stores a device request and returns the one it replaces.
     pub(crate) fn put_device(&mut self, key: Hash, device: Arc<Device>) -> Option<Arc<Device>> {
         let old = self.remove_device(key);
         self.due.insert((device.expires, Due::Device(key)), ());
@@ -327,7 +329,7 @@ impl Slot {
         old
     }
 
-    /// Removes a device's request.
+    /// Removes a device request.
     pub(crate) fn remove_device(&mut self, key: Hash) -> Option<Arc<Device>> {
         let old = self.devices.remove(&key)?;
         self.due.remove(&(old.expires, Due::Device(key)));
@@ -335,7 +337,7 @@ impl Slot {
         Some(old)
     }
 
-    /// Puts a pushed request; returns what it replaces.
+    /// Stores a pushed request and returns the one it replaces.
     pub(crate) fn put_pushed(&mut self, key: Hash, pushed: Arc<Pushed>) -> Option<Arc<Pushed>> {
         let old = self.remove_pushed(key);
         self.due.insert((pushed.expires, Due::Pushed(key)), ());
@@ -350,7 +352,7 @@ impl Slot {
         Some(old)
     }
 
-    /// Puts a notice; returns what it replaces.
+    /// Stores a logout notification and returns the one it replaces.
     pub(crate) fn put_notice(&mut self, id: u64, entry: Arc<OutboxEntry>) -> Option<Arc<OutboxEntry>> {
         let old = self.remove_notice(id);
         self.due.insert((entry.notice.expires, Due::Notice(id)), ());
@@ -358,14 +360,14 @@ impl Slot {
         old
     }
 
-    /// Removes a notice.
+    /// Removes a logout notification.
     pub(crate) fn remove_notice(&mut self, id: u64) -> Option<Arc<OutboxEntry>> {
         let old = self.outbox.remove(&id)?;
         self.due.remove(&(old.notice.expires, Due::Notice(id)));
         Some(old)
     }
 
-    /// How many places the orders of expiry have; every object has one.
+    /// Returns the number of keys in the expiry orders. Every object has one.
     #[cfg(test)]
     pub(crate) fn due_len(&self) -> usize {
         self.due.len() + self.due_sessions.len() + self.due_taken.len()

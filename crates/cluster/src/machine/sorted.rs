@@ -1,20 +1,20 @@
-//! An ordered map in pieces that copies of it share.
+//! An ordered map made of chunks that its clones share.
 //!
-//! A standard tree is copied as a whole. While a snapshot is written nearly every slot is written too, and each would
-//! exist twice for it; here a write copies one piece of at most [`MOST`] entries. Pieces are allocated to what they
-//! hold, so an entry costs little more than its own bytes, where nodes of a tree are a third empty.
+//! A standard tree is cloned as a whole. While a snapshot is written, nearly every slot changes too and would exist
+//! twice; here a write copies one chunk of at most [`MAX_CHUNK_LEN`] entries. Chunks are allocated to fit, so an entry
+//! costs little more than its own size, whereas tree nodes are a third empty.
 
 use std::{
     ops::{Bound, RangeBounds},
     sync::Arc,
 };
 
-/// The most entries of a piece: what a write moves, and copies where the piece is shared.
+/// The maximum number of entries in a chunk, which bounds what a write moves or copies.
 const MOST: usize = 64;
 
 type Piece<K, V> = Vec<(K, V)>;
 
-/// See the head of this file. No piece is empty.
+/// An ordered map with copy-on-write chunks. No chunk is empty.
 #[derive(Clone, Debug)]
 pub(crate) struct Sorted<K, V = ()> {
     pieces: Vec<Arc<Piece<K, V>>>,
@@ -27,46 +27,46 @@ impl<K, V> Default for Sorted<K, V> {
 }
 
 impl<K: Ord + Clone, V: Clone> Sorted<K, V> {
-    /// The value of a key.
+    /// Returns the value of a key.
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
         let (piece, place) = self.find(key)?;
         Some(&self.pieces[piece][place].1)
     }
 
-    /// The value of a key, to change it.
+    /// Returns the value of a key mutably.
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         let (piece, place) = self.find(key)?;
         Some(&mut Arc::make_mut(&mut self.pieces[piece])[place].1)
     }
 
-    /// Whether a key is there.
+    /// Whether the key is present.
     pub(crate) fn contains_key(&self, key: &K) -> bool {
         self.find(key).is_some()
     }
 
-    /// The first entry.
+    /// Returns the first entry.
     pub(crate) fn first(&self) -> Option<(&K, &V)> {
         self.iter().next()
     }
 
-    /// How many entries there are.
+    /// Returns the number of entries.
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
         self.pieces.iter().map(|piece| piece.len()).sum()
     }
 
-    /// Whether there is none.
+    /// Whether the map is empty.
     #[cfg(test)]
     pub(crate) fn is_empty(&self) -> bool {
         self.pieces.is_empty()
     }
 
-    /// All entries, in order.
+    /// Iterates over all entries in order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.pieces.iter().flat_map(|piece| piece.iter()).map(|(key, value)| (key, value))
     }
 
-    /// The entries of a range, in order.
+    /// Iterates over a range of entries in order.
     pub(crate) fn range(&self, bounds: impl RangeBounds<K>) -> impl Iterator<Item = (&K, &V)> {
         let from = match bounds.start_bound() {
             Bound::Included(from) => self.place(|key| key < from),
@@ -87,7 +87,7 @@ impl<K: Ord + Clone, V: Clone> Sorted<K, V> {
         entries.map(|(key, value)| (key, value))
     }
 
-    /// Puts an entry and returns the value that it replaces.
+    /// Inserts an entry and returns the value that it replaces.
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
         let last = self.pieces.len().saturating_sub(1);
         let index = self.place(|other| *other < key).0.min(last);
@@ -104,7 +104,7 @@ impl<K: Ord + Clone, V: Clone> Sorted<K, V> {
                 }
                 piece.insert(place, (key, value));
                 if piece.len() > MOST {
-                    // What only ever grows at its end leaves full pieces behind.
+                    // A map that only grows at its end keeps its earlier chunks full.
                     let cut = if index == last && place == MOST { MOST } else { MOST / 2 };
                     let rest = piece.split_off(cut);
                     piece.shrink_to(room::<(K, V)>(cut));
@@ -133,7 +133,7 @@ impl<K: Ord + Clone, V: Clone> Sorted<K, V> {
         Some(old)
     }
 
-    /// Makes one of a piece and the next, where that leaves room in it.
+    /// Merges a chunk with the next one if the result has spare capacity.
     fn join(&mut self, index: usize) {
         if self.pieces[index].len() + self.pieces[index + 1].len() > MOST / 2 {
             return;
@@ -150,7 +150,7 @@ impl<K: Ord + Clone, V: Clone> Sorted<K, V> {
         (found == key).then_some((index, place))
     }
 
-    /// The place of the first entry that does not lie before something.
+    /// Returns the position of the first entry for which `is_before` is false.
     fn place(&self, is_before: impl Fn(&K) -> bool) -> (usize, usize) {
         let ends_before = |piece: &Arc<Piece<K, V>>| piece.last().is_some_and(|(key, _)| is_before(key));
         let index = self.pieces.partition_point(ends_before);
@@ -160,8 +160,8 @@ impl<K: Ord + Clone, V: Clone> Sorted<K, V> {
     }
 }
 
-/// How many entries to allocate for so many: as many as fit in what the allocator hands out for them. It knows four
-/// sizes between a power of two and the next.
+/// Returns the capacity to allocate for `least` entries: as many as fit in the allocator's size class. There are four
+/// classes between consecutive powers of two.
 fn room<T>(least: usize) -> usize {
     let size = size_of::<T>().max(1);
     let bytes = (least * size).max(64);

@@ -1,4 +1,4 @@
-//! The state, and how entries are applied to it. What a change does to it is in `alter` and `rows`.
+//! The replicated state and the application of entries. The effects of changes are in `alter` and `rows`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,7 +34,7 @@ use crate::{
     versions,
 };
 
-/// Everything that the log says. Equal logs give equal states.
+/// The state that results from the log. Equal logs produce equal states.
 #[derive(Clone, Debug)]
 pub(crate) struct State {
     /// The log's clock.
@@ -42,15 +42,15 @@ pub(crate) struct State {
     /// The index of the last entry that was applied here.
     pub(crate) applied: u64,
     pub(crate) epoch: Epoch,
-    /// What every member can apply; see `versions`.
+    /// The cluster version, which every member can apply; see `versions`.
     pub(crate) cluster_version: u32,
-    /// Bound in bytes; 0: none yet.
+    /// The size limit in bytes; 0 if not set yet.
     pub(crate) bound: u64,
-    /// Which maps have rows.
+    /// The maps that are persisted.
     pub(crate) durable: Durability,
-    /// Where the database stood at the last `MarkPersisted`.
+    /// The database's position at the last `MarkPersisted`.
     pub(crate) persisted: Version,
-    /// Everything is being made dirty again.
+    /// The resync in progress, if any.
     pub(crate) redo: Option<Redo>,
     /// Realms of which sessions were evicted, with the latest expiry of their rows.
     pub(crate) stored_realms: BTreeMap<RealmId, UnixMs>,
@@ -63,15 +63,15 @@ pub(crate) struct State {
     pub(crate) counters: Counters,
     pub(crate) dirty: Dirty,
     pub(crate) usage: Usage,
-    /// When each slot's first object falls due.
+    /// The time at which each slot's first object is due.
     pub(crate) due: BTreeSet<(UnixMs, u16)>,
 }
 
-/// The cluster's epoch: rises when disks were lost.
+/// The cluster's epoch, which increases when disks are lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Epoch {
     pub(crate) number: u64,
-    /// When it began; of the first: never. What may be used once and was issued until then is refused.
+    /// Its start time; `None` for the first epoch. Single-use values issued up to then are rejected.
     pub(crate) began: Option<UnixMs>,
     /// Whether the database may hold rows that were never in this epoch's memory.
     pub(crate) over_rows: bool,
@@ -84,7 +84,7 @@ impl Default for Epoch {
 }
 
 impl Epoch {
-    /// Whether something issued then may have been used in an epoch of which nothing is known any more.
+    /// Whether something issued at this time may have been used in an earlier epoch, whose markers are lost.
     pub(crate) fn refuses(&self, issued: UnixMs) -> bool {
         self.began.is_some_and(|began| issued <= began)
     }
@@ -118,11 +118,11 @@ impl Default for State {
 }
 
 impl State {
-    /// Applies the entry at an index of the log and returns its answer.
+    /// Applies the entry at a log index and returns its outcome.
     ///
     /// # Errors
-    /// [`UnknownCommand`] for a body that this build cannot read. Nothing was changed then: going on would make
-    /// this node's state another than that of nodes that can, so it must stop.
+    /// [`UnknownCommand`] if this build cannot decode the body. Nothing is changed, and the node must stop: continuing
+    /// would make its state diverge from that of nodes that can decode it.
     pub(crate) fn apply(&mut self, index: u64, entry: &Entry) -> Result<Arc<Outcome>, UnknownCommand> {
         if let Body::Unknown(bytes) = &entry.body
             && !lab::is_of_next(bytes)
@@ -141,7 +141,7 @@ impl State {
         }
         let outcome = Arc::new(match &entry.body {
             Body::Command(command) => self.command(command),
-            // What this build cannot read was refused above; of the rest only time passes.
+            // Undecodable bodies were rejected above; the rest only advance the clock.
             Body::Tick | Body::Unknown(_) => Outcome::Done { now: self.clock },
             Body::Bound(bound) => {
                 self.bound = *bound;
@@ -157,7 +157,7 @@ impl State {
         Ok(outcome)
     }
 
-    /// Passes an entry over that an operator named: on every node it is answered with a failure.
+    /// Skips an entry that an operator named. Its outcome is a failure on every node.
     pub(crate) fn skip(&mut self, index: u64, entry: &Entry) -> Arc<Outcome> {
         self.applied = index;
         self.clock = self.clock.max(entry.time);
@@ -177,12 +177,12 @@ impl State {
         decision.outcome
     }
 
-    /// The version of what is changed now.
+    /// Returns the version for changes made now.
     pub(crate) fn version(&self) -> Version {
         Version { epoch: self.epoch.number, index: self.applied }
     }
 
-    /// Entries and bytes of one kind of object.
+    /// Returns the entries and bytes of one kind of object.
     pub(crate) fn tally(&self, map: Map) -> Tally {
         match map {
             Map::Names => usage::of_names(self.names.size()),
@@ -192,19 +192,19 @@ impl State {
         }
     }
 
-    /// What all objects are taken to cost, in bytes.
+    /// Returns the estimated size of all objects in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         let derived = [Map::Names, Map::Dirty, Map::Changes].map(|map| self.tally(map).bytes);
         self.usage.bytes() + derived.iter().sum::<u64>()
     }
 
-    /// Bytes that a realm holds.
+    /// Returns the bytes that a realm holds.
     pub(crate) fn bytes_of_realm(&self, realm: &RealmId) -> u64 {
         self.names.find(realm.as_str()).map_or(0, |realm| self.counters.bytes_of_realm(realm))
     }
 
-    /// Changes a slot, copying it first when a snapshot still holds it, and keeps the order of slots by
-    /// what falls due in them.
+    /// Changes a slot, copying it first if a snapshot still holds it, and keeps the slots ordered by their next due
+    /// time.
     pub(crate) fn in_slot<T>(&mut self, index: u16, change: impl FnOnce(&mut Slot) -> T) -> T {
         let slot = Arc::make_mut(&mut self.slots[usize::from(index)]);
         let before = slot.next_due();
@@ -221,7 +221,7 @@ impl State {
         result
     }
 
-    /// A slot, to read.
+    /// Returns a slot.
     pub(crate) fn slot(&self, index: u16) -> &Slot {
         &self.slots[usize::from(index)]
     }
@@ -235,8 +235,8 @@ impl State {
     }
 }
 
-/// Decides, and turns a panic into an answer: the same panic comes on every node, and it must not take down
-/// all of them, one after the other. Nothing has been changed when it happens.
+/// Runs a decision and turns a panic into an outcome, with nothing changed. The same panic occurs on every node and
+/// must not take them all down.
 pub(crate) fn guarded(decide: impl FnOnce() -> Decision) -> Decision {
     catch_unwind(AssertUnwindSafe(decide)).unwrap_or_else(|_| {
         tracing::error!("a command panicked while it was decided; the state is unchanged");

@@ -1,4 +1,4 @@
-//! Dropping: at most 68 objects per entry, oldest first, so that no entry takes long.
+//! Drops expired and fenced objects: at most 68 per entry, oldest first, so that no entry takes long.
 
 use std::{ops::Bound, sync::Arc};
 
@@ -21,12 +21,12 @@ use crate::{
 
 /// Expired objects that one entry drops: 64, and four for the command in it.
 const DROPS: usize = 64 + 4;
-/// Sessions that a sweep behind a fence looks at per entry.
+/// The number of sessions that a fence's sweep visits per entry.
 const LOOKS: usize = 256;
-/// How long an old end waits for its row before it is looked at again.
+/// The delay before an old tombstone with an unwritten row is checked again.
 const LOOK_AGAIN: DurationMs = DurationMs(10 * 60_000);
 
-/// Drops what is due and goes on with the first sweep.
+/// Drops due objects and continues the first sweep.
 pub(crate) fn run(state: &mut State) {
     let mut left = DROPS;
     while left > 0 && drop_one(state) {
@@ -84,8 +84,8 @@ fn drop_one(state: &mut State) -> bool {
     true
 }
 
-/// Drops a session, or those of its clients and chains that are over. Where a row may live longer than the
-/// session did (its limits were lowered), it is an end like any other.
+/// Drops a session, or its expired clients and chains. If a row may outlive the session because its limits were
+/// lowered, the session is ended explicitly.
 fn drop_session(state: &mut State, key: SessionKey) {
     let Some(row) = state.slot(key.0.slot()).sessions.get(&key).map(|session| session.row) else { return };
     match user_sessions::live(state, key.0, key.1, state.clock) {
@@ -95,12 +95,12 @@ fn drop_session(state: &mut State, key: SessionKey) {
     }
 }
 
-/// Forgets an end whose time is over: nothing that speaks of the session as alive is alive itself, or its row
-/// says that it has ended and no write of before can still come.
+/// Drops a tombstone once everything that presents the session as live has expired, or its row is marked as ended and
+/// no earlier write can still arrive.
 fn drop_tombstone(state: &mut State, key: SessionKey) {
     let Some(tombstone) = state.slot(key.0.slot()).tombstones.get(&key).cloned() else { return };
     if tombstone.until > state.clock && tombstone.is_dirty {
-        // Not written yet; the database may be away for long.
+        // Not written yet; the database may be unavailable for a long time.
         let (realm, due) = (tombstone.realm, state.clock.plus(LOOK_AGAIN).min(tombstone.until));
         let name = state.names.text(realm).to_owned();
         state.names.hold(&name);
@@ -113,7 +113,7 @@ fn drop_tombstone(state: &mut State, key: SessionKey) {
     }
 }
 
-/// Goes on with one sweep until it has dropped `left` sessions or looked at its share.
+/// Continues one sweep until it has dropped `left` sessions or used up its visits.
 fn sweep(state: &mut State, mut left: usize) {
     let Some((key, mut cursor)) = state.fences.next_sweep() else { return };
     let mut looks = LOOKS;
@@ -136,7 +136,7 @@ fn sweep(state: &mut State, mut left: usize) {
     Arc::make_mut(&mut state.fences).swept(&key, Some(cursor));
 }
 
-/// The next session of the scope in the cursor's slot, and what its user is found by.
+/// Returns the scope's next session in the cursor's slot, with its user's tag.
 fn next_place(state: &State, scope: &FenceScope, cursor: &Cursor) -> Option<([u8; 4], SessionKey)> {
     let realm = state.names.find(scope.realm().as_str())?.to_be_bytes();
     let wanted = scope.user().map(|user: &UserId| handle::place_of_user(scope.realm(), user).1);
@@ -156,7 +156,7 @@ fn next_place(state: &State, scope: &FenceScope, cursor: &Cursor) -> Option<([u8
     is_in_scope.then(|| slot.sessions_at(place).next().map(|key| (place.user, key)))?
 }
 
-/// Removes what is behind a fence of one session; says whether there was anything.
+/// Removes the fenced parts of one session and returns whether there were any.
 fn clear(state: &mut State, key: SessionKey) -> bool {
     let Some(standing) = state.slot(key.0.slot()).sessions.get(&key) else { return false };
     let whole = standing.session(key.0, key.1, &state.names);
@@ -178,7 +178,7 @@ fn clear(state: &mut State, key: SessionKey) -> bool {
     true
 }
 
-/// Puts a session without the clients that a fence ended. Its row is to say so too.
+/// Stores a session without the clients that a fence ended, and marks its row for an update.
 fn keep_rest(state: &mut State, sid: Sid, rest: &UserSession, is_durable: bool) {
     let key = (sid, rest.kind);
     let most = state.slot(sid.slot()).sessions.get(&key).map_or(rest.expires, |old| old.row.most);

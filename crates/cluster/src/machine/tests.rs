@@ -1,5 +1,5 @@
-//! The laws of the state machine: equal logs give equal states however they are cut, time only moves on,
-//! what is over is dropped, what is fenced is gone at once.
+//! Tests of the state machine: equal logs produce equal states however they are batched, time is monotonic, expired
+//! objects are dropped, and fences take effect immediately.
 
 mod brute_force;
 mod commands;

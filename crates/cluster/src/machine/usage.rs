@@ -1,8 +1,8 @@
-//! Sizes: how many bytes each object is taken to cost with its places in the indexes.
+//! Size accounting: the estimated bytes of each object, including its index entries.
 //!
-//! Constants and lengths, not the allocator's word: every node must come to the same refusals. A test holds
-//! them against what the allocator gives. A tree's node is about seven tenths full, so an entry costs its size
-//! by [`IN_TREE`]; pieces of a sorted map are fuller, see [`IN_PIECES`]; an allocation is rounded up to 16 bytes.
+//! Estimates use constants and lengths rather than the allocator's figures, because every node must reject the same
+//! commands. A test compares them with real allocations. A tree node is about 70% full, so an entry's size is scaled by
+//! [`IN_TREE`]; chunks of a sorted map are fuller, see [`IN_CHUNKS`]. Allocations are rounded up to 16 bytes.
 
 use std::{mem::size_of, sync::Arc};
 
@@ -75,58 +75,58 @@ pub(crate) struct Tally {
 pub(crate) struct Usage([Tally; Map::ALL.len()]);
 
 impl Usage {
-    /// One more object of `bytes`.
+    /// Adds an object of size `bytes`.
     pub(crate) fn add(&mut self, map: Map, bytes: u64) {
         let tally = &mut self.0[map as usize];
         tally.entries += 1;
         tally.bytes += bytes;
     }
 
-    /// One object of `bytes` less.
+    /// Subtracts an object of size `bytes`.
     pub(crate) fn remove(&mut self, map: Map, bytes: u64) {
         let tally = &mut self.0[map as usize];
         tally.entries = tally.entries.saturating_sub(1);
         tally.bytes = tally.bytes.saturating_sub(bytes);
     }
 
-    /// What one kind of object takes.
+    /// Returns the usage of one kind of object.
     pub(crate) fn of(&self, map: Map) -> Tally {
         self.0[map as usize]
     }
 
-    /// What all of them take.
+    /// Returns the total bytes of all kinds.
     pub(crate) fn bytes(&self) -> u64 {
         self.0.iter().map(|tally| tally.bytes).sum()
     }
 }
 
-/// An entry of a tree by its size, in hundredths: nodes are not full, and have headers and edges.
+/// The cost of a tree entry as a percentage of its size. Nodes are not full, and have headers and edges.
 const IN_TREE: u64 = 155;
-/// An entry of a [`Sorted`](super::sorted::Sorted) by its size, in hundredths.
+/// The cost of an entry of a [`Sorted`](super::sorted::Sorted) as a percentage of its size.
 const IN_PIECES: u64 = 124;
-/// Counts of an `Arc`.
+/// The size of an `Arc`'s reference counts.
 const COUNTS: u64 = 16;
 
-/// An entry of a tree.
+/// Returns the cost of a tree entry.
 const fn in_tree(size: usize) -> u64 {
     size as u64 * IN_TREE / 100
 }
 
-/// An entry of a sorted map.
+/// Returns the cost of a sorted map's entry.
 const fn in_pieces<K, V>() -> u64 {
     size_of::<(K, V)>() as u64 * IN_PIECES / 100
 }
 
-/// An allocation of that many bytes.
+/// Returns the cost of an allocation.
 const fn allocated(bytes: u64) -> u64 {
     bytes.next_multiple_of(16)
 }
 
-/// A place in the order of expiry.
+/// The cost of a key in the expiry order.
 const DUE: u64 = in_pieces::<UnixMs, Due>();
 const HASH: usize = 32;
 
-/// Bytes of a user session with all its clients and its places in the indexes.
+/// Estimates the bytes of a user session with its client sessions and index entries.
 pub(crate) fn of_session(session: &Packed) -> u64 {
     let (length, clients) = session.size();
     let own = in_pieces::<SessionKey, Packed>() + allocated(COUNTS + length as u64);
@@ -134,12 +134,12 @@ pub(crate) fn of_session(session: &Packed) -> u64 {
     own + places + in_pieces::<ShortDue, ()>()
 }
 
-/// Bytes of an ended session.
+/// Estimates the bytes of a tombstone.
 pub(crate) fn of_tombstone(tombstone: &Tombstone) -> u64 {
     in_pieces::<SessionKey, Tombstone>() + allocated(tombstone.user.heap()) + DUE
 }
 
-/// Bytes of a code or its marker.
+/// Estimates the bytes of a code or its marker.
 pub(crate) fn of_code(code: &Code) -> u64 {
     let held = match &code.state {
         CodeState::Fresh { redirect_uri, notes: held, .. } => {
@@ -151,7 +151,7 @@ pub(crate) fn of_code(code: &Code) -> u64 {
     own + id(code.client.as_str()) + held
 }
 
-/// Bytes of a user's failures.
+/// Estimates the bytes of a user's login failures.
 pub(crate) fn of_failures(realm: &str, user: &str, failures: &Failures) -> u64 {
     let LoginFailures { last_ip_address, reserved, .. } = &failures.value;
     boxed(32, size_of::<Failures>())
@@ -161,27 +161,27 @@ pub(crate) fn of_failures(realm: &str, user: &str, failures: &Failures) -> u64 {
         + allocated(16 * reserved.len() as u64)
 }
 
-/// Bytes of something taken once.
+/// Estimates the bytes of a single-use marker.
 pub(crate) const fn of_taken() -> u64 {
     in_pieces::<TakenKey, Taken>() + in_pieces::<ShortDue, ()>()
 }
 
-/// Bytes of a revocation.
+/// Estimates the bytes of a revocation.
 pub(crate) const fn of_revocation() -> u64 {
     in_tree(HASH + 8) + DUE
 }
 
-/// Bytes of a fence, by place and by time.
+/// Estimates the bytes of a fence, indexed by scope and by time.
 pub(crate) const fn of_fence() -> u64 {
     2 * in_tree(104) + 3 * 64
 }
 
-/// Bytes of what a login keeps.
+/// Estimates the bytes of a login's stored data.
 pub(crate) fn of_pending(pending: &Pending) -> u64 {
     boxed(HASH + 1, size_of::<Pending>()) + id(pending.realm.as_str()) + allocated(pending.value.len() as u64)
 }
 
-/// Bytes of a device's request.
+/// Estimates the bytes of a device request.
 pub(crate) fn of_device(device: &Device) -> u64 {
     let decided = match &device.state {
         DeviceState::Decided(crate::command::DeviceDecision::Approve { sid, user, scope, notes: held }) => {
@@ -200,13 +200,13 @@ pub(crate) fn of_device(device: &Device) -> u64 {
         + decided
 }
 
-/// Bytes of a pushed request.
+/// Estimates the bytes of a pushed request.
 pub(crate) fn of_pushed(pushed: &Pushed) -> u64 {
     let ids = id(pushed.realm.as_str()) + id(pushed.client.as_str());
     boxed(HASH, size_of::<Pushed>()) + ids + allocated(pushed.value.len() as u64)
 }
 
-/// Bytes of a notice.
+/// Estimates the bytes of a logout notification.
 pub(crate) fn of_notice(entry: &OutboxEntry) -> u64 {
     let Notice { issuer, realm, user, sid, clients, .. } = &entry.notice;
     let told: u64 = clients.iter().map(|client| 16 + id(client.as_str())).sum();
@@ -218,29 +218,29 @@ pub(crate) fn of_notice(entry: &OutboxEntry) -> u64 {
         + told
 }
 
-/// Bytes of a job's lease.
+/// Estimates the bytes of a job's lease.
 pub(crate) fn of_lease(job: &str, holder: &str) -> u64 {
     in_tree(64) + text(job) + text(holder)
 }
 
-/// Changed entities.
+/// Estimates the usage of the tracked entity changes.
 pub(crate) fn of_changes(count: usize) -> Tally {
     let each = in_tree(32) + in_tree(24);
     Tally { entries: count as u64, bytes: count as u64 * each }
 }
 
-/// Texts that sessions share, by their number and length together.
+/// Estimates the usage of interned strings from their count and total length.
 pub(crate) fn of_names((count, length): (u64, u64)) -> Tally {
     let each = in_tree(24) + 24 + COUNTS + 8;
     Tally { entries: count, bytes: count * each + length }
 }
 
-/// What waits to be written.
+/// Estimates the usage of the dirty set.
 pub(crate) fn of_dirty(count: usize) -> Tally {
     Tally { entries: count as u64, bytes: count as u64 * in_tree(56) }
 }
 
-/// A value behind an `Arc` in a tree, with its place in the order of expiry.
+/// Returns the cost of a value behind an `Arc` in a tree, including its key in the expiry order.
 fn boxed(key: usize, value: usize) -> u64 {
     in_tree(key + 8) + allocated(COUNTS + value as u64) + DUE
 }
@@ -250,12 +250,12 @@ fn notes(notes: &Notes) -> u64 {
     48 * notes.len() as u64 + texts
 }
 
-/// What a text allocates.
+/// Returns the allocated size of a string.
 fn text(text: &str) -> u64 {
     allocated(text.len() as u64)
 }
 
-/// What an id allocates.
+/// Returns the allocated size of an ID.
 fn id(id: &str) -> u64 {
     allocated(COUNTS + id.len() as u64)
 }

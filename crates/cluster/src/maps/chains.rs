@@ -1,8 +1,8 @@
-//! Refresh chains: where a realm revokes refresh tokens, each use replaces the token.
+//! Refresh token chains: if a realm revokes refresh tokens, each use replaces the token.
 //!
-//! A chain remembers the token used last and what it was answered with. The next token must be one of those
-//! answers, or, as far as the realm allows reuse, the same token again. Anything else was used before: either
-//! its holder or whoever uses it now is a thief, and the client session ends (RFC 9700 section 4.14.2).
+//! A chain records the last used token and the tokens issued for it. The next token must be one of those or, within the
+//! realm's reuse limit, the same token again. Any other token is a replay, which means that it was stolen, so the
+//! client session ends (RFC 9700 section 4.14.2).
 
 use keyraft_model::UnixMs;
 
@@ -16,9 +16,11 @@ use crate::{
     session::{Chain, ClientSession},
 };
 
-/// Chains of one client session. Dropping one would bring its used tokens back to life, so more are refused.
+/// The maximum number of chains per client session. Further ones are rejected, because dropping a chain would make its
+/// used tokens valid again.
 const CHAINS_MAX: usize = 512;
-/// Answers that a chain remembers; a realm that allows more reuse ends clients that go back further.
+/// The maximum number of issued tokens that a chain records. If a realm allows more reuse, presenting an older one ends
+/// the client session.
 const ISSUED_MAX: usize = 64;
 
 /// Decides `RotateRefresh`.
@@ -51,7 +53,7 @@ enum Step {
     Full,
 }
 
-/// Moves a chain on to the presented token.
+/// Advances a chain to the presented token.
 fn advance(held: &mut ClientSession, reuse_id: &str, rotate: &RotateRefresh, now: UnixMs) -> Step {
     let expires = now.plus(rotate.lifespan);
     let Some(chain) = held.chains.get_mut(reuse_id) else {

@@ -1,4 +1,4 @@
-//! Client sessions: attaching a client to a user session, taking it out, and its offline copy.
+//! Client sessions: attaching a client to a user session, removing it, and copying it to the offline session.
 
 use keyraft_model::{ClientUuid, UnixMs};
 
@@ -17,9 +17,10 @@ use crate::{
     session::{ClientSession, Kind, UserSession},
 };
 
-/// Grants a client its part of a session, anew where it has one. Its chains stay: a refresh token used up
-/// before must not come back to life by a new sign-on. Its beginning stays while it lives: what the client got
-/// before is still good, for the same person is at the same browser.
+/// Starts or renews a client session.
+///
+/// Its chains are kept, so that single sign-on does not revive used refresh tokens. A live client session keeps its
+/// start time: its earlier tokens stay valid, because the user and browser are the same.
 pub(crate) fn grant(session: &mut UserSession, new: &NewClientSession, now: UnixMs) {
     let before = session.clients.remove(&new.client);
     let living = before.as_ref().filter(|old| now < new.limits.end(old.started, old.last_use));
@@ -38,7 +39,7 @@ pub(crate) fn grant(session: &mut UserSession, new: &NewClientSession, now: Unix
     session.clients.insert(new.client.clone(), held);
 }
 
-/// Decides `AttachClient`, and with a `giver` `AttachHeir`.
+/// Decides `AttachClient`, or `AttachExchangeClient` if there is a `subject_client`.
 pub(crate) fn attach(state: &State, attach: &AttachClient, giver: Option<&ClientUuid>) -> Decision {
     let now = state.clock;
     let (sid, mut session) = match user_sessions::to_change(state, &attach.sid, Kind::Online) {
@@ -82,8 +83,8 @@ pub(crate) fn end(state: &State, sid: &str, kind: Kind, client: &ClientUuid, or_
     Decision::with(Outcome::Ended { sessions: vec![session], now }, change)
 }
 
-/// The change that takes a client out of a session, or ends the session where it was the only one and
-/// `or_session` says so.
+/// Returns the change that removes a client from a session, or ends the session if it was the only client and
+/// `or_session` is set.
 pub(crate) fn without(sid: Sid, session: &UserSession, client: &ClientUuid, or_session: bool) -> Change {
     let mut rest = session.clone();
     rest.clients.remove(client);
@@ -116,12 +117,13 @@ pub(crate) fn start_offline(state: &State, sid: &str, client: &ClientUuid, part:
     Decision::with(Outcome::Started { session: offline, now }, change)
 }
 
-/// An offline session begins when it is granted, not when the browser's did.
+/// Creates the offline session, which starts when it is granted rather than when the online session did.
 fn copy_of(online: UserSession, now: UnixMs) -> UserSession {
     UserSession { kind: Kind::Offline, started: now, clients: SmallMap::new(), ..online }
 }
 
-/// Offline tokens given before stay valid, so an offline part that stands keeps its beginning and chains.
+/// Creates the offline client session. An existing one keeps its start time and chains, so that earlier offline tokens
+/// stay valid.
 fn copy_of_client(
     held: ClientSession,
     before: Option<ClientSession>,

@@ -1,7 +1,7 @@
-//! Authorization codes: redeemed once, by their own client, as they were asked for.
+//! Authorization codes: redeemed once, by their own client, with parameters that match the authorization request.
 //!
-//! Any wrong try burns a code. A redeemed one stays as a marker until it would have expired, because the
-//! second redemption is how a stolen code shows (RFC 6749 section 4.1.2): it ends what the first one made.
+//! Any failed attempt invalidates a code. A redeemed code stays as a marker until it would have expired, because a
+//! second redemption reveals a stolen code (RFC 6749 section 4.1.2) and ends what the first one created.
 
 use std::sync::Arc;
 
@@ -22,14 +22,14 @@ use crate::{
     session::{Kind, Notes, UserSession},
 };
 
-/// The change that issues a code; none where that code exists, so that a marker is never overwritten.
+/// Returns the change that issues a code; `None` if the code exists, so that a marker is never overwritten.
 pub(crate) fn issue(state: &State, sid: Sid, new: &NewCode) -> Option<Change> {
     let slot = sid.slot();
     let is_new = !state.slot(slot).codes.contains_key(&new.hash);
     is_new.then(|| Change::Code { slot, hash: new.hash, code: Arc::new(Code::fresh(sid, new, state.clock)) })
 }
 
-/// The code of that session, used or not, while the state's clock has not passed its end.
+/// Finds an unexpired code of this session, whether used or not.
 pub(crate) fn find<'a>(state: &'a State, sid: &str, hash: &Hash) -> Option<&'a Code> {
     let sid = Sid::parse(sid)?;
     let code = state.slot(sid.slot()).codes.get(hash)?;
@@ -60,11 +60,11 @@ pub(crate) fn redeem_offline(state: &State, code: &RedeemCode, grant: &OfflineGr
         && let Redemption::Redeemed { session, .. } = redemption.as_mut()
     {
         let offline = clients::start_offline(state, &code.sid, &code.client, grant);
-        // No room, or a row has to be read first: the code stays fresh for the next try.
+        // At capacity, or a row must be loaded first: the code stays valid for the retry.
         let Outcome::Started { session: started, .. } = offline.outcome else { return offline };
         let online = std::mem::replace(session, started);
         decision.changes.extend(offline.changes);
-        // Who signed in for offline access alone keeps no session in that browser, as in Keycloak since 26.1.
+        // A user who signed in only for offline access keeps no browser session, as in Keycloak since 26.1.
         let first = find(state, &code.sid, &code.hash)
             .filter(|code| code.issued == online.started && online.last_use == online.started);
         decision.changes.extend(first.map(|code| Change::End { sid: code.sid, kind: Kind::Online }));
@@ -72,14 +72,14 @@ pub(crate) fn redeem_offline(state: &State, code: &RedeemCode, grant: &OfflineGr
     decision
 }
 
-/// What the authorization request said.
+/// The parameters of the authorization request.
 struct Asked<'a> {
     redirect_uri: &'a Option<String>,
     challenge: &'a Option<Challenge>,
     notes: &'a Notes,
 }
 
-/// Why a code is not given to whoever presents it.
+/// Returns the reason to reject a redemption, if any.
 fn refusal(code: &Code, asked: &Asked<'_>, redeem: &RedeemCode) -> Option<Redemption> {
     if code.client != redeem.client {
         return Some(Redemption::OtherClient);
@@ -120,12 +120,12 @@ fn first(state: &State, code: &Code, asked: &Asked<'_>, hash: Hash) -> Decision 
     Decision::with(redeemed(redemption), mark(code, hash, CodeState::Redeemed { at: now }))
 }
 
-/// Ends what the first redemption made: the client session, and an offline one that began since.
+/// Ends what the first redemption created: the client session, and an offline one started since.
 fn reused(state: &State, code: &Code, at: UnixMs) -> Decision {
     let [online, offline] =
         [Kind::Online, Kind::Offline].map(|kind| user_sessions::find(state, code.sid, kind, state.clock));
     for found in [&online, &offline] {
-        // What is not in memory must be ended too.
+        // Sessions that are not in memory must be ended too.
         if let Err(Missing::NotLoaded(key)) = found {
             return Decision::only(Outcome::NotLoaded { key: key.clone() });
         }

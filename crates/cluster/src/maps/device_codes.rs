@@ -1,7 +1,7 @@
-//! Devices without a browser (RFC 8628): the request waits until a person decides, and the device asks.
+//! The device authorization grant (RFC 8628): a request stays pending until the user decides, while the device polls.
 //!
-//! A request lies under its user code, in the slot that the device code carries too. Approved and denied are
-//! said once; then the request stays as a marker until its codes would have expired.
+//! A request is stored under its user code, in the slot that the device code encodes too. Approval or denial is
+//! returned once; the request then stays as a marker until its codes would have expired.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::{
     session::Notes,
 };
 
-/// Decides `StartDevice`. A user code that is in use already is refused: the caller draws another.
+/// Decides `StartDevice`. A user code that is already in use is rejected, and the caller generates another.
 pub(crate) fn start(state: &State, start: &StartDevice) -> Decision {
     let now = state.clock;
     let (slot, key) = place(&start.realm, &start.user_code);
@@ -43,7 +43,7 @@ pub(crate) fn start(state: &State, start: &StartDevice) -> Decision {
     Decision::with(Outcome::Done { now }, Change::Device { slot, key, device: Arc::new(device) })
 }
 
-/// Decides `DecideDevice`: once, while it waits.
+/// Decides `DecideDevice`, which succeeds once, while the request is pending.
 pub(crate) fn decide(
     state: &State,
     realm: &RealmId,
@@ -114,14 +114,14 @@ pub(crate) fn poll_offline(
     let polled = poll(state, slot, device_code, client);
     let Outcome::Polled(Polled::Approved { sid, .. }) = &polled.outcome else { return polled };
     let mut decision = clients::start_offline(state, sid, client, grant);
-    // Without room, or where a row has to be read first, the yes stays for the next try.
+    // At capacity, or if a row must be loaded first, the approval is kept for the retry.
     if matches!(decision.outcome, Outcome::Started { .. } | Outcome::NoSession) {
         decision.changes.extend(polled.changes);
     }
     decision
 }
 
-/// The request of a user code, as long as nobody has decided.
+/// Returns the request for a user code while it is pending.
 pub(crate) fn request(
     state: &State,
     realm: &RealmId,
@@ -134,7 +134,7 @@ pub(crate) fn request(
 }
 
 impl Device {
-    /// The marker that stays until the codes would have expired.
+    /// Returns the marker that stays until the codes would have expired.
     fn spent(&self) -> Self {
         Self { scope: String::new(), notes: Notes::new(), state: DeviceState::Spent, ..self.clone() }
     }

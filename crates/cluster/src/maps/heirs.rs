@@ -1,8 +1,9 @@
-//! Clients that got tokens in exchange for another's, and leave the online session when one of that client's is revoked.
+//! Token-exchange clients, which got tokens in exchange for another client's. They are removed from the online session
+//! when a token of that client is revoked.
 //!
-//! As in Keycloak, clients are remembered and not tokens: a session does not grow with each exchange. The notes are the
-//! user session's, for a login replaces those of a client. Each says when the heir's part began, and so does not hold
-//! for a later one.
+//! As in Keycloak, clients are recorded rather than tokens, so a session does not grow with each exchange. The notes
+//! are stored on the user session, because a login replaces those of a client session. Each holds the start time of the
+//! token-exchange client's session, and so does not apply to a later one.
 
 use keyraft_model::ClientUuid;
 
@@ -30,7 +31,8 @@ fn is_heir(session: &UserSession, giver: &ClientUuid, heir: &ClientUuid) -> bool
 }
 
 impl UserSession {
-    /// Name and value of the note that `heir` exchanged a token of `giver`; `None` where none is needed.
+    /// Returns the name and value of the note that `exchange_client` exchanged a token of `subject_client`; `None` if
+    /// no note is needed.
     pub fn heir_note(&self, giver: &ClientUuid, heir: &ClientUuid) -> Option<(String, String)> {
         let held = self.clients.get(heir)?;
         let is_news = self.kind == Kind::Online && !is_heir(self, giver, heir);
@@ -38,7 +40,7 @@ impl UserSession {
     }
 }
 
-/// The heirs of a client, and theirs after them.
+/// Returns the direct and transitive token-exchange clients of a client.
 fn all<'a>(session: &'a UserSession, giver: &'a ClientUuid) -> Vec<&'a ClientUuid> {
     let (mut found, mut givers) = (Vec::new(), vec![giver]);
     while let Some(giver) = givers.pop() {
@@ -52,7 +54,7 @@ fn all<'a>(session: &'a UserSession, giver: &'a ClientUuid) -> Vec<&'a ClientUui
     found
 }
 
-/// Decides `RevokeGrant`. Heirs are looked for here: one that joined a moment ago is among them.
+/// Decides `RevokeGrant`. Token-exchange clients are determined here, so that one that has just joined is included.
 pub(crate) fn revoke(state: &State, revoke: &RevokeGrant) -> Decision {
     revoke_loaded(state, revoke).unwrap_or_else(|missing| missing.or(Outcome::NoSession))
 }
@@ -82,7 +84,7 @@ fn revoke_loaded(state: &State, revoke: &RevokeGrant) -> Result<Decision, Missin
     Ok(decision)
 }
 
-/// As [`clients::without`] for several; `None` where none of them has a part.
+/// Like [`clients::without`] for several clients; `None` if none of them is in the session.
 fn without(sid: Sid, session: &UserSession, leaving: &[&ClientUuid], or_session: bool) -> Option<Change> {
     let one = leaving.iter().find(|client| session.clients.contains_key(**client))?;
     let mut rest = session.clone();

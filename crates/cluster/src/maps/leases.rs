@@ -1,5 +1,5 @@
-//! Jobs that one node does at a time. A lease ends by the log's clock; each new holder gets a higher number,
-//! under which a late write of the one before can be refused.
+//! Leases on jobs that run on one node at a time. A lease expires by the log's clock. Each new holder gets a higher
+//! fencing token, so that a late write by the previous one can be rejected.
 
 use keyraft_model::{DurationMs, UnixMs};
 
@@ -12,10 +12,10 @@ use crate::{
     },
 };
 
-/// Jobs that can be held; they are few, and named by this house.
+/// The maximum number of jobs. They are few, and Keyraft defines their names.
 const JOBS_MAX: usize = 1_000;
 
-/// Decides `TakeLease`: the holder goes on, anybody else waits until the lease is over.
+/// Decides `TakeLease`: the holder renews, and other nodes wait until the lease expires.
 pub(crate) fn take(state: &State, job: &str, holder: &str, lifespan: DurationMs) -> Decision {
     let now = state.clock;
     let standing = state.leases.get(job);
@@ -23,7 +23,7 @@ pub(crate) fn take(state: &State, job: &str, holder: &str, lifespan: DurationMs)
         Some(lease) if lease.expires > now && lease.holder != holder => {
             return Decision::only(Outcome::Lease(shown(lease)));
         }
-        // A lease that lapsed meanwhile may have been somebody else's in between.
+        // An expired lease may have had another holder in between.
         Some(lease) if lease.expires > now => lease.fencing,
         Some(lease) => lease.fencing + 1,
         None if state.leases.len() >= JOBS_MAX => return Decision::only(Outcome::Full),
@@ -33,7 +33,7 @@ pub(crate) fn take(state: &State, job: &str, holder: &str, lifespan: DurationMs)
     Decision::with(Outcome::Lease(shown(&lease)), Change::Lease { job: job.to_owned(), lease })
 }
 
-/// Decides `ReleaseLease`. The number stays, so that the next holder's is higher.
+/// Decides `ReleaseLease`. The fencing token is kept, so that the next holder's is higher.
 pub(crate) fn release(state: &State, job: &str, holder: &str) -> Decision {
     let now = state.clock;
     let done = Outcome::Done { now };
@@ -46,7 +46,7 @@ pub(crate) fn release(state: &State, job: &str, holder: &str) -> Decision {
     }
 }
 
-/// Who holds a job now.
+/// Returns the current lease on a job.
 pub(crate) fn current(state: &State, job: &str, now: UnixMs) -> Option<LeaseState> {
     state.leases.get(job).filter(|lease| lease.expires > now).map(shown)
 }

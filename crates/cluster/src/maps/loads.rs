@@ -1,8 +1,8 @@
-//! Between memory and database: what may be dropped, what may come back, what is proven to be away.
+//! Decides which sessions may be evicted, loaded from the database, or recorded as absent.
 //!
-//! A row may be of the past in three ways, and each is refused: the session ended or changed since it was read
-//! (the slot's mark), its end was forgotten here because the database knows it (then the row says so), or the
-//! database itself was set back (loads are held until everything is written again).
+//! A row can be stale in three ways, and each is rejected. The session may have ended or changed since the row was read
+//! (the slot's mark detects that). Its tombstone may have been dropped because the database has the end (the row then
+//! shows it). Or the database may have been restored (loads are suspended until the resync is done).
 
 use keyraft_model::UnixMs;
 
@@ -18,7 +18,7 @@ use crate::{
     session::{Kind, UserSession},
 };
 
-/// Decides what `machine::rows` carries out.
+/// Decides the commands that `machine::rows` carries out.
 pub(crate) fn decide(state: &State, command: &Command) -> Decision {
     let done = Outcome::Done { now: state.clock };
     match command {
@@ -89,7 +89,7 @@ fn load(state: &State, load: &Load) -> Decision {
     Decision { outcome: Outcome::Loaded { rows, absent }, changes }
 }
 
-/// Remembers for a while that a row is of nothing alive, so that whoever asked is answered.
+/// Caches for a while that a row holds no live session, so that the request that loaded it gets a result.
 fn note_gone(state: &State, key: &RowKey) -> Option<Change> {
     let RowKey::Session { sid, kind } = key else { return None };
     let sid = Sid::parse(sid)?;
@@ -98,8 +98,8 @@ fn note_gone(state: &State, key: &RowKey) -> Option<Change> {
     (!is_known).then_some(Change::Absent { sid, kind: *kind })
 }
 
-/// Whether something of that key may be brought in at all. That it was noted as absent does not stand against the proof
-/// of a later use.
+/// Checks whether a session with this key may be loaded at all. An absence marker does not block a load with a proven
+/// later use.
 fn may_come(state: &State, sid: Sid, kind: Kind, (read_at, is_proven): (u64, bool)) -> Result<(), Loading> {
     let (key, slot) = ((sid, kind), state.slot(sid.slot()));
     if slot.sessions.contains_key(&key) {
@@ -131,7 +131,7 @@ fn load_one(state: &State, load: &LoadRow, of: &Load) -> Result<Change, Loading>
         metrics::counter!("keyraft_cluster_rows_refused_total", "why" => why).increment(1);
         Loading::Invalid
     })?;
-    // A row may say less than the session's limits when it was capped, never more.
+    // A row's expiry may be earlier than the session's limits imply if it was capped, but never later.
     session.expires = session.expires.min(session.limits.end(session.started, session.last_use));
     let is_moved = of.used.as_ref().is_some_and(|used| note_use(&mut session, used, now));
     let whole = session.clients.len();
@@ -147,7 +147,7 @@ fn load_one(state: &State, load: &LoadRow, of: &Load) -> Result<Change, Loading>
     Ok(Change::Load { sid, session: Box::new(session), version })
 }
 
-/// The session of a row that can be.
+/// Validates a row and decodes its session.
 fn readable(state: &State, load: &LoadRow) -> Result<UserSession, &'static str> {
     let row = &load.row;
     row.check(state.clock).map_err(|_| "times")?;
@@ -160,7 +160,8 @@ fn readable(state: &State, load: &LoadRow) -> Result<UserSession, &'static str> 
     is_at_home.then_some(session).ok_or("slot")
 }
 
-/// Leaves of a session what no fence ends, of the state and of the database; says whether it stands at all.
+/// Removes the parts of a session that a fence in the state or the database ends, and returns whether the session
+/// survives.
 fn stand(session: &mut UserSession, state: &State, fences: &[(FenceScope, UnixMs)]) -> bool {
     let ends = |session: &UserSession, scope: &FenceScope| {
         scope.realm() == &session.realm && scope.user().is_none_or(|user| *user == session.user)
@@ -182,7 +183,7 @@ fn stand(session: &mut UserSession, state: &State, fences: &[(FenceScope, UnixMs
     true
 }
 
-/// Moves a session on to a use that a token proves; says whether that was later than what it knew.
+/// Advances a session to a use that a token proves, and returns whether that use was later than the recorded one.
 fn note_use(session: &mut UserSession, used: &Used, now: UnixMs) -> bool {
     let at = used.at.min(now);
     let Some(held) = session.clients.get_mut(&used.client).filter(|held| held.started <= at) else {
@@ -207,7 +208,8 @@ fn absence(state: &State, sid: &str, kind: Kind, read_at: u64) -> Result<Change,
     Ok(Change::Absent { sid, kind })
 }
 
-/// Only what was loaded from an earlier epoch and not changed since: in its own epoch a session knows its uses.
+/// Decides `MoveForward`. Applies only to sessions loaded from an earlier epoch and unchanged since, because within its
+/// own epoch every use is recorded.
 fn move_forward(state: &State, forward: &MoveForward) -> Decision {
     let now = state.clock;
     let (sid, mut session) = match user_sessions::to_change(state, &forward.sid, forward.kind) {
@@ -224,7 +226,7 @@ fn move_forward(state: &State, forward: &MoveForward) -> Decision {
         && let Some(held) = session.clients.get_mut(&forward.used.client)
         && let Some(chain) = held.chains.get_mut(id)
     {
-        // The chain went on after its row was written: the token that proves it comes next, older ones are used.
+        // The chain advanced after its row was written: the presented token is the next one, and older ones are used.
         chain.issued = vec![jti.clone()];
     }
     Decision::with(done, Change::session(sid, session))

@@ -1,8 +1,8 @@
-//! Brute force: attempts are reserved before a secret is looked at, and counted as Keycloak counts them.
+//! Brute-force detection: attempts are reserved before a credential is checked, and counted as in Keycloak.
 //!
-//! Reserving is what holds the limit under parallel guesses: no more attempts are in flight than failures are
-//! left before the next lockout. An attempt that nobody settles counts as failed after ten seconds, at that
-//! moment, whenever it is noticed.
+//! Reservations enforce the limit under parallel guesses: no more attempts are in flight than failures are left before
+//! the next lockout. An attempt that is never settled counts as having failed exactly ten seconds later, whenever that
+//! is noticed.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::{
     maps::room,
 };
 
-/// Attempts of one user in flight, however many failures are left.
+/// The maximum number of attempts in flight per user, however many failures are left.
 const IN_FLIGHT_MAX: usize = 512;
 /// A lockout that only an administrator ends.
 const FOR_EVER: UnixMs = UnixMs(i64::MAX);
@@ -53,7 +53,7 @@ pub(crate) fn reserve(
     Decision::with(Outcome::Attempt(Attempt::Reserved), put(realm, user, failures))
 }
 
-/// How many may fail before the next lockout; beyond the first lockout every failure is the next.
+/// Returns the number of failures left before the next lockout. After the first lockout, every failure causes another.
 fn attempts_left(value: &LoginFailures, policy: &AttemptPolicy) -> usize {
     let first = policy.failure_factor.saturating_sub(value.failures).max(1);
     let second = match policy.max_secondary_failures {
@@ -103,8 +103,8 @@ pub(crate) fn clear(state: &State, realm: &RealmId, user: Option<&UserId>) -> De
     Decision { outcome: done, changes: forget(state, realm, user, None).into_iter().collect() }
 }
 
-/// The change that forgets a user's failures, and the attempt that was `right`. Other attempts in flight stay reserved:
-/// forgetting must not give an attacker more of them.
+/// Returns the change that clears a user's failures and the successful attempt `right`. Other attempts in flight stay
+/// reserved, so that clearing gives an attacker no extra attempts.
 pub(crate) fn forget(state: &State, realm: &RealmId, user: &UserId, right: Option<u64>) -> Option<Change> {
     let mut failures = current(state, realm, user, state.clock)?;
     let mut reserved = std::mem::take(&mut failures.value.reserved);
@@ -113,13 +113,13 @@ pub(crate) fn forget(state: &State, realm: &RealmId, user: &UserId, right: Optio
     Some(put(realm, user, failures))
 }
 
-/// What falls due of a user's failures at the state's clock.
+/// Returns the change that times out a user's attempts and expires their failures at the state's clock.
 pub(crate) fn lapse(state: &State, realm: RealmId, user: UserId) -> Change {
     let failures = current(state, &realm, &user, state.clock).map(Arc::new);
     Change::Failures { realm, user, failures }
 }
 
-/// A user's failures as they are at `now`: what nobody settled has failed, what is too old is forgotten.
+/// Returns a user's failures at `now`: timed-out attempts count as failed, and old failures are dropped.
 pub(crate) fn current(state: &State, realm: &RealmId, user: &UserId, now: UnixMs) -> Option<Failures> {
     let key = (realm.clone(), user.clone());
     let mut failures = Failures::clone(state.slot(slot_of_user(realm, user)).failures.get(&key)?);
@@ -161,13 +161,13 @@ fn fail(value: &mut LoginFailures, policy: &AttemptPolicy, secondary: bool, at: 
         return Lockout::None;
     }
     let wait = DurationMs(wait.0.min(policy.max_failure_wait.0));
-    // Keycloak counts lockouts in whole seconds, from the second that has begun.
+    // Keycloak counts lockouts in whole seconds, from the start of the current second.
     let until = UnixMs::from_secs(at.secs()).plus(wait);
     value.not_before = value.not_before.max(until);
     Lockout::Temporary { until: value.not_before }
 }
 
-/// How long that many failures lock out, before the cap; not at all where only permanent lockouts are asked.
+/// Returns the uncapped lockout time for this number of failures; zero if only permanent lockouts are configured.
 fn wait_for(failures: u32, policy: &AttemptPolicy) -> DurationMs {
     if policy.is_only_permanent() {
         return DurationMs::ZERO;

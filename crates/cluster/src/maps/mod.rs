@@ -1,8 +1,7 @@
-//! The maps: what each command does to them, one file per map.
+//! The maps and the effect of each command on them, one file per map.
 //!
-//! Every function here is pure: it reads the state, decides, and returns the answer with its changes. Time is
-//! the state's clock. Whoever adds a map adds its file, its commands below, its records to the snapshot and
-//! its line in the sizes.
+//! Every function here is pure: it reads the state, decides, and returns the outcome with its changes. Time is the
+//! state's clock. A new map needs its file, its commands below, its records in the snapshot and its size accounting.
 
 pub(crate) mod chains;
 pub(crate) mod clients;

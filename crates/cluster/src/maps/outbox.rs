@@ -1,5 +1,5 @@
-//! Logout notices: written by the command that ends the session, so that no node's death loses one, and kept
-//! until somebody says that they were delivered.
+//! Logout notifications. The command that ends a session queues them, so that a node failure loses none, and they are
+//! kept until their delivery is confirmed.
 
 use std::sync::Arc;
 
@@ -17,9 +17,9 @@ use crate::{
     session::{Kind, UserSession},
 };
 
-/// How long a notice is tried.
+/// The time for which delivery is retried.
 const GIVE_UP: DurationMs = DurationMs(24 * 3_600_000);
-/// Notices that one command may leave or take.
+/// The maximum number of notifications that one command queues or leases.
 const AT_ONCE: u32 = 256;
 
 /// Decides `EndWithNotice`.
@@ -58,7 +58,7 @@ pub(crate) fn end_user(state: &State, end: &EndUser) -> Decision {
     Decision { outcome: Outcome::Done { now }, changes }
 }
 
-/// Notices about sessions that end, or that lose `only` that client, for those who want them.
+/// Builds the notifications for sessions that end, or that lose `only` one client, for the clients that want them.
 fn of<'a>(
     sessions: impl Iterator<Item = &'a UserSession>,
     only: Option<&ClientUuid>,
@@ -88,7 +88,8 @@ pub(crate) fn notify(state: &State, notices: &[NewNotice]) -> Decision {
     Decision { outcome: Outcome::Done { now: state.clock }, changes }
 }
 
-/// The changes that leave notices. Numbers begin with the entry's index, so no two are ever the same in an epoch.
+/// Returns the changes that queue notifications. IDs are derived from the entry's index, so they are unique within an
+/// epoch.
 fn entries(state: &State, notices: &[NewNotice]) -> impl Iterator<Item = Change> {
     let (now, version, is_dirty) = (state.clock, state.version(), state.durable.outbox);
     let first = (version.epoch << 52) | (version.index << 8);
@@ -112,13 +113,13 @@ fn entries(state: &State, notices: &[NewNotice]) -> impl Iterator<Item = Change>
     })
 }
 
-/// Decides `TakeNotices`: whoever takes them has them until the lease is over.
+/// Decides `TakeNotifications`: the caller holds them until the lease expires.
 pub(crate) fn take(state: &State, max: u32, lifespan: DurationMs) -> Decision {
     let until = state.clock.plus(lifespan);
     let taken: Vec<_> = due(state, state.clock)
         .take(max.min(AT_ONCE) as usize)
         .map(|entry| {
-            // Only in memory: after a restart of everything the try is repeated.
+            // Not persisted: after all nodes restart, the attempt is repeated.
             let notice =
                 Notice { next_at: until, attempts: entry.notice.attempts + 1, ..entry.notice.clone() };
             OutboxEntry { notice, ..entry.clone() }
@@ -143,7 +144,7 @@ fn settle_one(state: &State, id: u64, how: &Settled) -> Option<Change> {
             let notice = Notice { clients: clients.clone(), next_at, ..entry.notice.clone() };
             Some(put(OutboxEntry { notice, is_settled: false, version, is_dirty }))
         }
-        // Where it has a row, that must say so first, or it would be told again from there.
+        // If it has a row, that must be updated first, or it would be delivered again from the database.
         Settled::Delivered | Settled::GivenUp if is_dirty => {
             let notice = Notice { clients: Vec::new(), ..entry.notice.clone() };
             Some(put(OutboxEntry { notice, is_settled: true, version, is_dirty }))
@@ -152,8 +153,8 @@ fn settle_one(state: &State, id: u64, how: &Settled) -> Option<Change> {
     }
 }
 
-/// Decides what becomes of a notice that a lost log left in the database. `read_at`: the last entry applied before it was
-/// read.
+/// Decides whether to load a notification that a lost log left in the database. `read_at` is the last entry applied
+/// before it was read.
 pub(crate) fn load(state: &State, row: &Row, read_at: u64) -> Result<Change, Loading> {
     if row.ended {
         return Err(Loading::Ended);
@@ -177,7 +178,7 @@ pub(crate) fn load(state: &State, row: &Row, read_at: u64) -> Result<Change, Loa
     Ok(put(OutboxEntry { notice, is_settled: false, version: row.version, is_dirty: false }))
 }
 
-/// Notices that are to be tried now, the oldest first.
+/// Returns the notifications that are due, oldest first.
 pub(crate) fn due(state: &State, now: UnixMs) -> impl Iterator<Item = &OutboxEntry> {
     let entries = state.slot(0).outbox.values().map(|entry| &**entry);
     entries

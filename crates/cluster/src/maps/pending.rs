@@ -1,5 +1,5 @@
-//! What a login in progress keeps beyond its cookie: after a first proof, at most 16 KiB a kind, gone with the
-//! login that takes it.
+//! Data that a login in progress stores outside its cookie: only after a first credential, at most 16 KiB per kind, and
+//! dropped when the login completes.
 
 use keyraft_model::RealmId;
 
@@ -16,12 +16,12 @@ use crate::{
     maps::room,
 };
 
-/// The most that one thing may take; larger ones are refused at the door.
+/// The maximum size of a value. Endpoints reject larger ones.
 pub(crate) const VALUE_MAX: usize = 16 << 10;
 
 const KINDS: [PendingKind; 3] = [PendingKind::Brokered, PendingKind::Passkey, PendingKind::Saml];
 
-/// Decides `PutPending`; replaces what was kept of that kind.
+/// Decides `PutPending`, which replaces any value of the same kind.
 pub(crate) fn put(state: &State, put: &PutPending) -> Decision {
     if put.value.len() > VALUE_MAX || !room::for_request(state, &put.realm) {
         return Decision::only(Outcome::Full);
@@ -49,7 +49,7 @@ pub(crate) fn take(state: &State, realm: &RealmId, id: &str, kind: PendingKind) 
     Decision::with(Outcome::Kept(kept), Change::Pending { slot, key: (id, kind), pending: None })
 }
 
-/// What was kept, to look at.
+/// Returns a stored value without consuming it.
 pub(crate) fn peek<'a>(
     state: &'a State,
     realm: &RealmId,
@@ -62,7 +62,7 @@ pub(crate) fn peek<'a>(
     (pending.expires > now && !state.epoch.refuses(pending.issued)).then_some(&pending.value)
 }
 
-/// The changes that forget everything that a login kept.
+/// Returns the changes that drop all data of a login.
 pub(crate) fn forget<'a>(
     state: &'a State,
     realm: &RealmId,

@@ -1,5 +1,5 @@
-//! Pushed authorization requests (RFC 9126): kept under the handle in their `request_uri`, used once, by their
-//! own client. What was used stays as an empty marker until it would have expired.
+//! Pushed authorization requests (RFC 9126): stored under the handle in their `request_uri` and used once, by their own
+//! client. A used one stays as an empty marker until it expires.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::{
     maps::room,
 };
 
-/// The most that a request may take; larger ones are refused at the door.
+/// The maximum size of a request. The endpoint rejects larger ones.
 pub(crate) const VALUE_MAX: usize = 32 << 10;
 
 /// Decides `PushRequest`.
@@ -41,7 +41,7 @@ pub(crate) fn push(state: &State, push: &PushRequest) -> Decision {
     Decision::with(Outcome::Done { now }, Change::Pushed { slot, key, pushed: Arc::new(pushed) })
 }
 
-/// Decides `TakePushed`. Another client does not use it up.
+/// Decides `TakePushed`. An attempt by another client does not consume the request.
 pub(crate) fn take(state: &State, realm: &RealmId, handle: &str, client: &ClientUuid) -> Decision {
     let found = place(realm, handle).and_then(|(slot, key)| {
         let pushed = state.slot(slot).pushed.get(&key)?;

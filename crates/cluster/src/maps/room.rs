@@ -1,8 +1,8 @@
-//! Whether there is room: who may start again later is refused first, and what exists is never refused.
+//! Capacity checks: operations that can be retried later are rejected first, and existing objects never are.
 //!
-//! In hundredths of the bound: requests of devices and pushed ones up to 85, markers of new ids up to 90, new
-//! sessions up to 95. What is above is for sessions that exist, their ends and their rotations. One realm may
-//! hold half of what the others leave free, so that it cannot lock all others out.
+//! As percentages of the size limit, device and pushed requests are accepted up to 85, markers of new IDs up to 90 and
+//! new sessions up to 95. The rest is reserved for existing sessions, their ends and their rotations. One realm may
+//! hold half of what the others leave free, so that it cannot lock them out.
 
 use std::collections::BTreeSet;
 
@@ -14,45 +14,46 @@ const REQUESTS: u64 = 85;
 const IDS: u64 = 90;
 const SESSIONS: u64 = 95;
 const ALL: u64 = 100;
-/// From here on sessions that nobody uses are dropped from memory.
+/// The percentage at which idle sessions are evicted.
 const TIGHT: u64 = 85;
-/// Waiting requests of one realm may take this part of the bound.
+/// The percentage of the limit that one realm's pending requests may take.
 const WAITING: u64 = 5;
 
-/// Whether a request may be kept: one that a known client pushed, or a device's.
+/// Whether there is capacity for a device request or an authenticated client's pushed request.
 pub(crate) fn for_request(state: &State, realm: &RealmId) -> bool {
     let waiting = state.names.find(realm.as_str()).map_or(0, |realm| state.counters.requests_of_realm(realm));
     let is_few = state.bound == 0 || waiting < state.bound / 100 * WAITING;
     is_few && is_below(state, REQUESTS) && has_share(state, realm)
 }
 
-/// Whether the id of a verified assertion or proof may be marked as taken.
+/// Whether there is capacity to mark the `jti` of a verified assertion or proof as used.
 pub(crate) fn for_jti(state: &State, realm: &RealmId) -> bool {
     is_below(state, IDS) && has_share(state, realm)
 }
 
-/// Whether a new session may begin.
+/// Whether there is capacity for a new session.
 pub(crate) fn for_session(state: &State, realm: &RealmId) -> bool {
     is_below(state, SESSIONS) && has_share(state, realm)
 }
 
-/// Whether an attempt at an existing user may be counted; uncounted it must not be made.
+/// Whether there is capacity to count a login attempt for an existing user. An attempt that cannot be counted must not
+/// be made.
 pub(crate) fn for_attempt(state: &State, realm: &RealmId) -> bool {
     is_below(state, SESSIONS) && has_share(state, realm)
 }
 
-/// Whether a session may be brought back into memory.
+/// Whether there is capacity to load a session.
 pub(crate) fn for_load(state: &State) -> bool {
     is_below(state, ALL)
 }
 
-/// Whether it is time to drop sessions from memory: before anybody is refused.
+/// Whether sessions should be evicted, which starts before anything is rejected.
 pub(crate) fn is_tight(state: &State) -> bool {
     !is_below(state, TIGHT) || !crowded(state).is_empty()
 }
 
-/// Realms that come near their share while there is room for the others: theirs are dropped first. None of them where
-/// all are to give way.
+/// Returns the realms that are close to their share while others still have capacity. Their sessions are evicted first.
+/// Empty if all realms must evict.
 pub(crate) fn crowded(state: &State) -> BTreeSet<u32> {
     if !is_below(state, TIGHT) || state.bound == 0 {
         return BTreeSet::new();
@@ -73,7 +74,7 @@ fn has_share(state: &State, realm: &RealmId) -> bool {
     held < share(state, held)
 }
 
-/// What a realm that holds so much may hold.
+/// Returns the share of a realm that holds `held` bytes.
 fn share(state: &State, held: u64) -> u64 {
     let of_others = state.bytes().saturating_sub(held);
     state.bound.saturating_sub(of_others) / 2

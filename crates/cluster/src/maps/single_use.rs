@@ -1,4 +1,4 @@
-//! What may be taken once: one-time codes, logins in progress, action tokens, assertions.
+//! Single-use values: OTPs, logins in progress, action tokens and assertions.
 
 use keyraft_model::{DurationMs, RealmId, UnixMs, UserId};
 
@@ -17,7 +17,7 @@ use crate::{
 pub(crate) fn take(state: &State, key: &OnceKey, lifespan: DurationMs) -> Decision {
     let slot = slot_of_owner(&key.realm, &key.owner);
     let hash = key_of(key);
-    // A marker that stands is the answer at any bound.
+    // An existing marker decides the outcome, even at capacity.
     if is_taken(state, slot, hash) {
         return Decision::only(Outcome::Taken(false));
     }
@@ -50,7 +50,7 @@ pub(crate) fn take_step(state: &State, step: &TakeStep) -> Decision {
     decision
 }
 
-/// Decides `TakeIssued`: what was issued before the epoch may have been taken in one that nobody remembers.
+/// Decides `TakeIssued`. A value issued before this epoch is rejected, because its marker may be lost.
 pub(crate) fn take_issued(state: &State, key: &OnceKey, issued: UnixMs, lifespan: DurationMs) -> Decision {
     if state.epoch.refuses(issued) {
         return Decision::only(Outcome::Taken(false));
@@ -58,7 +58,7 @@ pub(crate) fn take_issued(state: &State, key: &OnceKey, issued: UnixMs, lifespan
     take(state, key, lifespan)
 }
 
-/// The change that takes a key in a slot; none where it was taken before.
+/// Returns the change that consumes a key in a slot; `None` if it was already consumed.
 pub(crate) fn take_in(
     state: &State,
     slot: u16,
@@ -70,17 +70,17 @@ pub(crate) fn take_in(
     (!is_taken(state, slot, key)).then_some(Change::Take { slot, key, realm, expires })
 }
 
-/// The key of a login in progress, in the slot of whoever signs in.
+/// Returns the key of a login in progress, which is stored in its user's slot.
 pub(crate) fn login_key(realm: &RealmId, id: &str) -> TakenKey {
     half(digest([&[OnceKind::Login as u8], realm.as_str().as_bytes(), b"", id.as_bytes()]))
 }
 
-/// Whether a login in progress of that user was taken.
+/// Whether this user's login in progress was consumed.
 pub(crate) fn is_login_taken(state: &State, realm: &RealmId, user: &UserId, id: &str) -> bool {
     is_taken(state, slot_of_user(realm, user), login_key(realm, id))
 }
 
-/// Whether something was taken.
+/// Whether a single-use value was consumed.
 pub(crate) fn is_key_taken(state: &State, key: &OnceKey) -> bool {
     is_taken(state, slot_of_owner(&key.realm, &key.owner), key_of(key))
 }
@@ -89,7 +89,7 @@ fn key_of(key: &OnceKey) -> TakenKey {
     half(digest([&[key.kind as u8], key.realm.as_str().as_bytes(), key.owner.as_bytes(), &key.id]))
 }
 
-/// The half of a hash by which it is known what was taken.
+/// Truncates a hash to the half that identifies a single-use value.
 pub(crate) fn half(hash: Hash) -> TakenKey {
     hash.first_chunk().copied().unwrap_or_default()
 }

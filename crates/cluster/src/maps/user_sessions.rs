@@ -1,7 +1,7 @@
 //! Sessions: starting, using and ending them. Client sessions within them are in `clients`.
 //!
-//! A session is alive if it stands in the map, its time is not over and no fence is past its beginning.
-//! Whatever looks at one goes through [`live`], which also leaves out the clients and chains that are over.
+//! A session is live if it is in the map, has not expired, and no fence is later than its start. Every access goes
+//! through [`live`], which also omits expired clients and chains.
 
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
@@ -18,7 +18,7 @@ use crate::{
     session::{ClientSession, Kind, Limits, Notes, UserSession},
 };
 
-/// The session of that handle if it is alive at `now`, with what is alive in it.
+/// Returns the session with this ID if it is live at `now`, with only its live parts.
 pub(crate) fn live(state: &State, sid: Sid, kind: Kind, now: UnixMs) -> Option<UserSession> {
     let packed = state.slot(sid.slot()).sessions.get(&(sid, kind))?;
     if packed.expires <= now {
@@ -43,17 +43,17 @@ pub(crate) fn live(state: &State, sid: Sid, kind: Kind, now: UnixMs) -> Option<U
     Some(session)
 }
 
-/// Why a session is not at hand.
+/// The reason a session is not available.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Missing {
-    /// There is none: never was, over, or ended.
+    /// It never existed, has expired or was ended.
     Gone,
-    /// It may lie in the database.
+    /// It may be in the database.
     NotLoaded(RowKey),
 }
 
 impl Missing {
-    /// The answer: `gone`, where that is certain.
+    /// Returns a decision with the outcome `gone` if the absence is certain, and `NotLoaded` otherwise.
     pub(crate) fn or(self, gone: Outcome) -> Decision {
         Decision::only(match self {
             Self::Gone => gone,
@@ -62,7 +62,7 @@ impl Missing {
     }
 }
 
-/// The session of that handle, or why it is not at hand.
+/// Returns the session with this ID, or the reason it is not available.
 pub(crate) fn find(state: &State, sid: Sid, kind: Kind, now: UnixMs) -> Result<UserSession, Missing> {
     live(state, sid, kind, now).ok_or_else(|| {
         if state.may_be_stored(sid, kind, now) {
@@ -73,13 +73,14 @@ pub(crate) fn find(state: &State, sid: Sid, kind: Kind, now: UnixMs) -> Result<U
     })
 }
 
-/// As [`find`], of a handle as text and to be changed.
+/// Like [`find`], for a command that changes the session and has its ID as a string.
 pub(crate) fn to_change(state: &State, sid: &str, kind: Kind) -> Result<(Sid, UserSession), Missing> {
     let sid = Sid::parse(sid).ok_or(Missing::Gone)?;
     Ok((sid, find(state, sid, kind, state.clock)?))
 }
 
-/// Sets all ends in a session anew after a use: by its limits, never before now; a client never outlives it.
+/// Recomputes all expiry times in a session after a use. They follow its limits, are never before now, and a client
+/// session never outlives the user session.
 pub(crate) fn set_ends(session: &mut UserSession, now: UnixMs) {
     session.expires = session.limits.end(session.started, session.last_use).max(now);
     for client in session.clients.values_mut() {
@@ -87,17 +88,18 @@ pub(crate) fn set_ends(session: &mut UserSession, now: UnixMs) {
     }
 }
 
-/// A login in progress cannot be finished (any more).
+/// The error for a login in progress that can no longer be completed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AlreadyTaken;
 
-/// Whether what a user proved at that time counts no more: he was signed out since, or nobody could tell.
+/// Whether a user's authentication at this time is void: they were signed out since, or that can no longer be
+/// determined.
 pub(crate) fn is_proof_void(state: &State, realm: &RealmId, user: &UserId, proven: UnixMs) -> bool {
     let is_forgotten = proven.plus(crate::machine::fences::Fences::MEMORY) <= state.clock;
     is_forgotten || state.fences.ends_user(realm, user, Kind::Online, proven) || state.epoch.refuses(proven)
 }
 
-/// The changes that take the login in progress which a start names.
+/// Returns the changes that consume the login in progress which a session start refers to.
 pub(crate) fn take_login(
     state: &State,
     sid: Sid,
@@ -111,7 +113,7 @@ pub(crate) fn take_login(
     }
     let key = single_use::login_key(realm, &login.id);
     let take = single_use::take_in(state, sid.slot(), key, realm, login.lifespan).ok_or(AlreadyTaken)?;
-    // What the login kept goes with it.
+    // The login's stored data is dropped with it.
     Ok(pending::forget(state, realm, &login.id).chain([take]).collect())
 }
 
@@ -192,7 +194,7 @@ pub(crate) fn touch(state: &State, touch: &Touch) -> Decision {
         && session.limits == touch.limits
         && held.is_none_or(|held| held.limits == touch.client_limits)
     {
-        // Another request noted the use of this moment already.
+        // Another request already recorded this use.
         return Decision::only(Outcome::Done { now });
     }
     let row = row_follows(state, sid, &session, touch);
@@ -206,8 +208,10 @@ pub(crate) fn touch(state: &State, touch: &Touch) -> Decision {
     Decision::with(Outcome::Done { now }, change)
 }
 
-/// A use is written to the database when the row would otherwise end within half the idle time: so a session in
-/// steady use costs two writes per idle time. Other limits are written at once.
+/// Decides whether a touch is written to the database.
+///
+/// A use is written if the row would otherwise expire within half the idle timeout, so a session in steady use costs
+/// two writes per idle timeout. Changed limits are written immediately.
 fn row_follows(state: &State, sid: Sid, session: &UserSession, touch: &Touch) -> RowFollows {
     let held = touch.client.as_ref().and_then(|client| session.clients.get(client));
     let is_same =
@@ -234,7 +238,7 @@ pub(crate) fn end(state: &State, sid: &str, kind: Kind) -> Decision {
     Decision::with(Outcome::Ended { sessions: vec![session], now }, Change::End { sid, kind })
 }
 
-/// The live sessions of a user that are in memory.
+/// Returns the live sessions of a user that are in memory.
 pub(crate) fn of_user<'a>(
     state: &'a State,
     realm: &RealmId,

@@ -1,65 +1,66 @@
-//! How a group comes about: what a node without a seat does next. Pure.
+//! Cluster formation: a pure decision on what a node without a member identity does next.
 //!
-//! The database's row is written once, by whoever comes first, and names exactly those who initialise. So
-//! three nodes that start at once form one group whatever the order of their steps: each acts only on the row
-//! that won. A node whose name alone is in the row is another disk: it joins, it never initialises.
+//! The cluster's database row is written once, by the first node to get there, and names exactly the nodes that
+//! initialise. Three nodes that start simultaneously therefore form one group in any interleaving, because each acts
+//! only on the row that won. A node whose name is in the row with another incarnation has a different disk: it joins
+//! and never initialises.
 
 use std::{collections::BTreeSet, time::Duration};
 
 use super::registry::{ClusterRow, Founder, founder_id, hex};
 use crate::lab::{self, Plant};
 
-/// How long exactly the named nodes, all of them fresh, must see each other before they form anew: a member
-/// that is only slow to come back must not be cut off.
+/// The time for which exactly the named nodes, all with empty disks, must see each other before they form the cluster
+/// again. A member that is only slow to return must not be cut off.
 pub(crate) const REFORM_AFTER: Duration = Duration::from_mins(1);
 
-/// A node as it was met.
+/// A node found by discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Met {
     pub(crate) name: String,
-    /// Where it says that its peers reach it.
+    /// Its advertised address.
     pub(crate) addr: String,
-    /// Where it answered.
+    /// The address at which it responded.
     pub(crate) at: String,
     pub(crate) incarnation: [u8; 16],
-    /// Its seat's epoch; `None`: it is fresh.
+    /// The epoch of its member identity; `None` if it is fresh, that is, has none.
     pub(crate) epoch: Option<u64>,
-    /// Whom it sees that is fresh, itself included; empty where it was not asked.
+    /// The fresh nodes that it sees, including itself; empty if it was not queried.
     pub(crate) sees: BTreeSet<[u8; 16]>,
 }
 
-/// What a node without a seat knows.
+/// The information available to a node without a member identity.
 #[derive(Debug)]
 pub(crate) struct Scene<'a> {
     pub(crate) cluster: &'a str,
     pub(crate) me: &'a Met,
-    /// The others that answer.
+    /// The other nodes that respond.
     pub(crate) others: &'a [Met],
     pub(crate) row: Option<&'a ClusterRow>,
-    /// How many nodes form a group.
+    /// The number of nodes that form a group.
     pub(crate) expect: usize,
-    /// For how long all this has been so.
+    /// The time for which this input has been unchanged.
     pub(crate) unchanged: Duration,
-    /// Whether an operator wants a new epoch now, with whoever is here.
+    /// Whether an operator requested a new epoch now, with the nodes that are present.
     pub(crate) reform: bool,
 }
 
-/// What it does next.
+/// The node's next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// Nothing yet, and why, for people.
+    /// Wait, for this human-readable reason.
     Wait(String),
     /// Try to write this row.
     Form(ClusterRow),
     /// The row names this disk: initialise with exactly its founders, under this id.
     Found(u64),
-    /// Ask the node at this address for a seat.
+    /// Request a member identity from the node at this address.
     Join(String),
-    /// Never: the database is another cluster's.
+    /// Fail permanently: the database belongs to another cluster.
     Refuse(String),
 }
 
-/// Decides.
+/// Decides the next step.
 pub(crate) fn next(scene: &Scene<'_>) -> Step {
     if let Some(row) = scene.row {
         if row.cluster != scene.cluster {
@@ -87,7 +88,7 @@ pub(crate) fn next(scene: &Scene<'_>) -> Step {
     }
 }
 
-/// Nobody has formed a group over this database.
+/// Decides the next step if no group was ever formed on this database.
 fn first(scene: &Scene<'_>) -> Step {
     let fresh = fresh(scene);
     if fresh.len() < scene.expect {
@@ -103,7 +104,7 @@ fn first(scene: &Scene<'_>) -> Step {
     Step::Form(row(scene.cluster, 1, chosen))
 }
 
-/// A group was formed, and no member of it answers.
+/// Decides the next step if a group was formed and none of its members responds.
 fn anew(scene: &Scene<'_>, row: &ClusterRow) -> Step {
     let fresh = fresh(scene);
     let here: BTreeSet<&str> = fresh.iter().map(|met| met.name.as_str()).collect();
@@ -129,7 +130,7 @@ fn anew(scene: &Scene<'_>, row: &ClusterRow) -> Step {
     ))
 }
 
-/// The fresh nodes, this one included, in an order that is the same everywhere.
+/// Returns the fresh nodes, including this one, in an order that is the same on every node.
 fn fresh<'a>(scene: &Scene<'a>) -> Vec<&'a Met> {
     let others = scene.others.iter().filter(|met| met.epoch.is_none());
     let mut fresh: Vec<&Met> = others.chain([scene.me]).collect();
@@ -161,7 +162,7 @@ fn row(cluster: &str, epoch: u64, nodes: &[&Met]) -> ClusterRow {
     }
 }
 
-/// Names with their trailing number as a number, so that `node-10` comes after `node-9`.
+/// Returns a sort key that compares trailing digits as a number, so that `node-10` comes after `node-9`.
 pub(crate) fn natural(name: &str) -> (&str, Option<u64>, &str) {
     match ordinal(name) {
         Some(number) => (name.trim_end_matches(|c: char| c.is_ascii_digit()), Some(number), name),
@@ -169,7 +170,7 @@ pub(crate) fn natural(name: &str) -> (&str, Option<u64>, &str) {
     }
 }
 
-/// The number at the end of a name, as a `StatefulSet` gives it: `keyraft-2` has 2.
+/// Returns the ordinal at the end of a name, as a `StatefulSet` assigns it: `keyraft-2` has 2.
 pub(crate) fn ordinal(name: &str) -> Option<u64> {
     let digits = name.rsplit('-').next().filter(|digits| digits.len() < name.len())?;
     digits.bytes().all(|byte| byte.is_ascii_digit()).then(|| digits.parse().ok()).flatten()
@@ -179,7 +180,7 @@ pub(crate) fn ordinal(name: &str) -> Option<u64> {
 mod tests {
     use super::*;
 
-    /// A fresh node that sees all of `sees`, named by one letter.
+    /// Creates a fresh node that sees all of `sees`. Names are single letters.
     fn node(name: &str, sees: &str) -> Met {
         let incarnation = |name: char| [name as u8; 16];
         Met {

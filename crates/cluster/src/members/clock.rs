@@ -1,13 +1,13 @@
-//! Whether this node's clock can be trusted, judged by the clocks of all nodes. Pure.
+//! A pure check of this node's clock against the clocks of all nodes.
 
-/// How far from the median a clock may be, in milliseconds.
+/// The allowed offset of a clock from the median, in milliseconds.
 pub(crate) const TOLERANCE_MS: i64 = 2_000;
 
-/// How far this node's clock is from the median of all, in milliseconds; positive: it is ahead. `theirs` are the
-/// other clocks minus this one.
+/// Returns the offset of this node's clock from the median of all, in milliseconds; positive if it is ahead. `theirs`
+/// are the other clocks minus this one.
 ///
-/// Its own clock counts: of three, the two that agree decide. Where the middle is between two clocks, the one
-/// nearer to its own counts: a node with one peer cannot tell which of the two is wrong, and goes on.
+/// The node's own clock counts, so of three clocks the two that agree decide. If the median is between two clocks, the
+/// one nearer to its own is used: a node with one peer cannot determine which is wrong, and continues.
 pub(crate) fn offset(theirs: &[i64]) -> i64 {
     let mut all = theirs.to_vec();
     all.push(0);
@@ -17,7 +17,7 @@ pub(crate) fn offset(theirs: &[i64]) -> i64 {
     nearest.saturating_neg()
 }
 
-/// Whether a clock that far off may lead.
+/// Whether this offset is too large for the node to be leader.
 pub(crate) fn is_off(offset: i64) -> bool {
     offset.unsigned_abs() > TOLERANCE_MS.unsigned_abs()
 }

@@ -1,4 +1,4 @@
-//! Who may talk to this node.
+//! Decides which peers may connect to this node.
 
 use std::sync::Arc;
 
@@ -12,8 +12,8 @@ use crate::{
 };
 
 impl Members {
-    /// Judges a peer by what it says of itself. Its name is proven by its certificate already, so what it says of
-    /// epochs is a member's word.
+    /// Checks a peer's handshake message. Its certificate has already proven its name, so its epoch is trusted as
+    /// coming from a member.
     pub(crate) fn admit(&self, peer: &Hello) -> Result<(), Refusal> {
         let ours = self.hello();
         let stranger = |why: String| Err(Refusal::Stranger(why));
@@ -45,7 +45,7 @@ impl Members {
 }
 
 impl Members {
-    /// A member of a higher epoch says that this node's epoch is over.
+    /// Fences this node if a peer belongs to a higher epoch.
     pub(super) fn heed_epoch(&self, peer: &Hello) {
         let own = self.epoch();
         if own != 0 && peer.cluster == self.cluster && peer.epoch > own {
@@ -59,7 +59,7 @@ impl Members {
     }
 }
 
-/// The door of a node that keeps its membership.
+/// The admission check of a node that manages its membership.
 #[derive(Debug)]
 pub(crate) struct Door(pub(crate) Arc<Members>);
 

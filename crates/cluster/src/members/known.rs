@@ -1,4 +1,4 @@
-//! What a node knows of the others, from handshakes and pulses.
+//! Information about the other nodes, from handshakes and status heartbeats.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,41 +7,41 @@ use std::{
 
 use tokio::time::Instant;
 
-use super::question::Pulse;
+use super::message::Pulse;
 use crate::{Member, net::wire::Hello};
 
-/// What a node knows of the others.
+/// Information about the other nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Known {
-    /// The latest start of each member that was met: counter and the random of that start.
+    /// The latest boot seen of each member: its boot counter and the random value of that boot.
     boots: BTreeMap<u64, u64>,
-    /// The last pulse of each member.
+    /// The last status heartbeat of each member.
     pub(crate) pulses: BTreeMap<u64, Heard>,
-    /// Where discovery found members that do not answer at their recorded address.
+    /// The addresses at which discovery found members that are unreachable at their recorded address.
     pub(crate) places: BTreeMap<u64, String>,
-    /// Members that said, to this node as leader, that they are to be reached elsewhere.
+    /// Members that reported a new address to this node as leader.
     pub(crate) moved: BTreeMap<u64, Member>,
-    /// Members that an operator wants gone; known to this leader alone.
+    /// Members that an operator asked to remove. Only this leader has the list.
     pub(crate) unwanted: BTreeSet<u64>,
-    /// Fresh nodes that answered last, this one included.
+    /// The fresh nodes that responded last, including this one.
     pub(crate) fresh: BTreeSet<[u8; 16]>,
 }
 
-/// A pulse and when it came.
+/// A status heartbeat with its arrival time.
 #[derive(Clone, Debug)]
 pub(crate) struct Heard {
     pub(crate) pulse: Pulse,
     pub(crate) at: Instant,
-    /// Its clock minus this node's, in milliseconds, by half the way there and back.
+    /// Its clock minus this node's, in milliseconds, corrected by half the round-trip time.
     pub(crate) offset: i64,
 }
 
 impl Known {
-    /// Notes a member's start.
+    /// Records a member's boot.
     ///
     /// # Errors
-    /// When a later start of that disk was met before, or another one with the same count: what talks is a copy
-    /// of the disk, or the disk was rolled back, and what it acknowledged since is gone.
+    /// If a later boot of that disk was seen before, or a different one with the same counter. The peer then runs on a
+    /// copied or rolled-back disk and has lost what it acknowledged since.
     pub(crate) fn note_boot(&mut self, peer: &Hello) -> Result<(), String> {
         let Some(id) = peer.id else { return Ok(()) };
         match self.boots.get(&id) {
@@ -59,7 +59,7 @@ impl Known {
         }
     }
 
-    /// Pulses that are no older than `age`.
+    /// Returns the heartbeats that are no older than `age`.
     pub(crate) fn recent(&self, age: Duration) -> impl Iterator<Item = (u64, &Heard)> {
         let now = Instant::now();
         let recent = move |heard: &Heard| now.duration_since(heard.at) <= age;
@@ -67,8 +67,7 @@ impl Known {
     }
 }
 
-/// A start as peers are told of it: its count, and a random number, so that two starts of one disk's copies
-/// never look alike.
+/// Combines the boot counter with a random value for peers, so that boots of two copies of one disk always differ.
 pub(crate) fn boot(count: u64, random: u32) -> u64 {
     count << 32 | u64::from(random)
 }

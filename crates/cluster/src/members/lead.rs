@@ -1,4 +1,4 @@
-//! What the leader does: one change of the membership at a time, as `plan` decides.
+//! The leader's membership loop: one change at a time, as `plan` decides.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +16,7 @@ use tokio::{
 use super::{
     Members, lock,
     plan::{self, Change, Outlook, Seen},
-    question::{Answer, Claim},
+    message::{Answer, Claim},
 };
 use crate::{
     Member,
@@ -27,18 +27,18 @@ use crate::{
     versions,
 };
 
-/// Between two looks at the membership.
+/// The interval between checks of the membership.
 const LOOK: Duration = Duration::from_millis(500);
-/// Between two looks at the replicas file.
+/// The interval between reads of the replicas file.
 const REPLICAS: Duration = Duration::from_secs(10);
-/// What a member supports is known from a pulse no older than this.
+/// The maximum age of a heartbeat from which a member's supported version is taken.
 const PULSES: Duration = Duration::from_secs(5);
-/// How long a change may take; a majority that goes away meanwhile must not hold the loop.
+/// The timeout of a membership change, so that losing the quorum meanwhile does not block the loop.
 const CHANGE: Duration = Duration::from_secs(10);
 /// The start of the refusal that a joining node gets while another change is in progress.
 pub(super) const CHANGING: &str = "the membership is changing";
 
-/// Keeps the membership while this node leads.
+/// Maintains the membership while this node is the leader.
 pub(super) async fn lead(members: Arc<Members>) {
     let mut every = interval(LOOK);
     let mut replicas = Replicas::default();
@@ -48,7 +48,7 @@ pub(super) async fn lead(members: Arc<Members>) {
     loop {
         tokio::select! {
             _ = every.tick() => {}
-            // A new leader begins at once: nothing is answered before its epoch is the state's.
+            // A new leader starts immediately, because nothing is served until the state reaches its epoch.
             () = changed(&mut lead) => {}
         }
         replicas.look(members.founding.replicas_file.as_deref()).await;
@@ -70,18 +70,18 @@ pub(super) async fn lead(members: Arc<Members>) {
     }
 }
 
-/// Waits until somebody else leads.
+/// Waits until the leader changes.
 async fn changed(lead: &mut Option<watch::Receiver<Lead>>) {
     if let Some(watch) = lead
         && watch.changed().await.is_ok()
     {
         return;
     }
-    // The engine has stopped, and this task is about to be.
+    // The engine has stopped, and this task is about to be aborted.
     std::future::pending::<()>().await;
 }
 
-/// What the replicas file says.
+/// The contents of the replicas file.
 #[derive(Debug, Default)]
 struct Replicas {
     wanted: Option<u64>,
@@ -100,10 +100,10 @@ impl Replicas {
             Err(_) => None,
         };
         if wanted.is_none() && self.wanted.is_some() {
-            tracing::warn!(file = %file.display(), "the replicas file holds no number; silence alone decides");
+            tracing::warn!(file = %file.display(), "the replicas file holds no number; members are removed by timeout only");
         }
         if wanted.is_some() && wanted != self.wanted {
-            tracing::info!(replicas = wanted, "the replicas file says how many nodes there should be");
+            tracing::info!(replicas = wanted, "read the desired number of nodes from the replicas file");
         }
         self.wanted = wanted;
     }
@@ -134,7 +134,8 @@ impl Members {
         })
     }
 
-    /// The members as this leader sees them; who never answered it has been silent since it began to lead.
+    /// Returns the members as this leader sees them. One that never responded counts as silent since this leadership
+    /// began.
     pub(super) fn seen(metrics: &RaftMetrics<Types>, since: Instant) -> Vec<Seen> {
         let config = metrics.membership_config.membership();
         let voters: BTreeSet<u64> = config.voter_ids().collect();
@@ -157,7 +158,7 @@ impl Members {
         config.nodes().map(seen).collect()
     }
 
-    /// Makes a change, unless the membership is another by now.
+    /// Applies a change, unless the membership has changed meanwhile.
     async fn change(&self, metrics: &RaftMetrics<Types>, change: Change) {
         let Some(raft) = self.raft.get() else { return };
         let guard = [Precondition::LastMembershipLogId {
@@ -171,31 +172,31 @@ impl Members {
         let (change, words) = match change {
             Change::Finish => (
                 ChangeMembers::AddVoterIds(BTreeSet::new()),
-                "a change is finished that stopped half-way".to_owned(),
+                "completing an interrupted change".to_owned(),
             ),
             Change::Move(moved) => {
                 let words = moved.values().map(ToString::to_string).collect::<Vec<_>>().join(", ");
                 (ChangeMembers::SetNodes(moved), words)
             }
             Change::Voters(voters) => {
-                let words = format!("{} vote from now on", names(&voters));
+                let words = format!("the voters are now {}", names(&voters));
                 (ChangeMembers::ReplaceAllVoters(voters), words)
             }
             Change::Forget(gone) => {
-                let words = format!("{} are members no longer", names(&gone));
+                let words = format!("removing {}", names(&gone));
                 (ChangeMembers::RemoveNodes(gone), words)
             }
         };
-        tracing::info!("the membership changes: {words}");
+        tracing::info!("changing the membership: {words}");
         let changed = raft.change_membership_if(change, true, guard);
         match tokio::time::timeout(CHANGE, changed).await {
             Ok(Ok(_)) => {}
-            Ok(Err(error)) => tracing::warn!(%error, "the membership was not changed"),
-            Err(_) => tracing::warn!("a change of the membership takes long"),
+            Ok(Err(error)) => tracing::warn!(%error, "membership change failed"),
+            Err(_) => tracing::warn!("membership change timed out"),
         }
     }
 
-    /// Takes a node in as a learner.
+    /// Adds a node as a learner.
     pub(super) async fn admit_learner(&self, claim: Claim) -> Answer {
         if let Err(why) = self.verify(&claim).await {
             return Answer::No(why);
@@ -221,7 +222,7 @@ impl Members {
         let guard = [Precondition::LastMembershipLogId {
             last_membership_log_id: *metrics.membership_config.log_id(),
         }];
-        tracing::info!(node = %claim.member, id = claim.id, "a node joins as a learner");
+        tracing::info!(node = %claim.member, id = claim.id, "adding a node as a learner");
         let nodes = BTreeMap::from([(claim.id, claim.member)]);
         let added = raft.change_membership_if(ChangeMembers::AddNodes(nodes), true, guard);
         match tokio::time::timeout(CHANGE, added).await {
@@ -236,11 +237,11 @@ impl Members {
         Answer::Done
     }
 
-    /// Has the state know that a new epoch began: what was issued before and may be used once is refused from here on.
+    /// Starts the new epoch in the state. Single-use values issued earlier are rejected from then on.
     async fn begin_epoch(&self) {
         let Some(proposer) = self.proposer.get().and_then(Weak::upgrade) else { return };
         let epoch = self.epoch();
-        // Its log may say that it began.
+        // The log may already contain the start of the epoch.
         if !proposer.caught_up().await || proposer.shared.epoch() >= epoch {
             return;
         }
@@ -248,13 +249,13 @@ impl Members {
         match proposer.propose(Body::Command(Box::new(command))).await {
             Ok(_) => tracing::warn!(
                 epoch,
-                "a new epoch begins: what was issued before and may be used once is refused"
+                "a new epoch begins; single-use codes and tokens issued earlier are rejected"
             ),
-            Err(error) => tracing::warn!(%error, "the new epoch has not begun yet"),
+            Err(error) => tracing::warn!(%error, "failed to start the new epoch; will retry"),
         }
     }
 
-    /// Has the cluster take the next version when every member supports it.
+    /// Raises the cluster version once every member supports the next one.
     async fn raise_version(&self, metrics: &RaftMetrics<Types>) {
         let Some(proposer) = self.proposer.get().and_then(Weak::upgrade) else { return };
         let supports: Vec<_> = {
@@ -268,9 +269,9 @@ impl Members {
         };
         if let Some(next) = versions::next(self.cluster_version(), &supports) {
             if let Err(error) = proposer.propose(Body::Version(next)).await {
-                tracing::warn!(%error, "the cluster's version has not risen yet");
+                tracing::warn!(%error, "failed to raise the cluster version; will retry");
             } else {
-                tracing::info!(version = next, "every member supports it: the cluster has a new version");
+                tracing::info!(version = next, "raised the cluster version, which every member supports");
             }
         }
         if lab::waits_for_next(false) && proposer.propose(Body::Unknown(lab::OF_NEXT.into())).await.is_ok() {
@@ -279,7 +280,7 @@ impl Members {
         }
     }
 
-    /// Writes the members' names into the database's row when they changed.
+    /// Updates the members' names in the cluster's database row when they change.
     async fn follow_row(&self, metrics: &RaftMetrics<Types>, written: &mut u64) {
         let Some(registry) = &self.founding.registry else { return };
         let committed = &metrics.committed_membership_config;
@@ -290,7 +291,7 @@ impl Members {
         let names = committed.membership().nodes().map(|(_, member)| member.name.clone()).collect();
         match registry.set_members(self.epoch(), at, names).await {
             Ok(()) => *written = at,
-            Err(error) => tracing::debug!(%error, "the cluster's row was not brought up to date"),
+            Err(error) => tracing::debug!(%error, "failed to update the cluster's database row"),
         }
     }
 }

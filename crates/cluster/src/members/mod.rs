@@ -1,10 +1,10 @@
-//! Who is in the group: how it comes about, who joins, who leaves, and who must not.
+//! Cluster membership: formation, joining, leaving and the rejection of peers.
 //!
-//! A node without a seat looks for others (`discovery`), reads the database's row (`registry`) and decides
-//! (`bootstrap`) whether it forms a group, joins one or waits. With a seat it tells its peers how it is (`watch`),
-//! and, while it leads, changes the membership one step at a time (`plan`, `lead`). Peers are judged at each
-//! handshake: another cluster, a lower epoch and a disk that was rolled back are refused; a higher epoch fences
-//! this node for good. Deciding is pure; only `seat`, `watch` and `lead` do anything.
+//! A node without a member identity looks for others (`discovery`), reads the cluster's database row (`registry`) and
+//! decides (`bootstrap`) whether to form a group, join one or wait. A member exchanges status heartbeats with its peers
+//! (`watch`) and, as leader, changes the membership one step at a time (`plan`, `lead`). Every handshake checks the
+//! peer: another cluster, a lower epoch or a rolled-back disk is rejected, and a higher epoch fences this node
+//! permanently. Decisions are pure; only `member_identity`, `watch` and `lead` have side effects.
 
 mod bootstrap;
 mod clock;
@@ -13,7 +13,7 @@ mod known;
 mod lead;
 mod operate;
 mod plan;
-mod question;
+mod message;
 mod registry;
 mod seat;
 mod serve;
@@ -62,7 +62,7 @@ use crate::{
     versions,
 };
 
-/// The membership as this node knows and keeps it.
+/// This node's view and management of the membership.
 #[derive(Debug)]
 pub(crate) struct Members {
     dir: PathBuf,
@@ -70,38 +70,38 @@ pub(crate) struct Members {
     me: Member,
     founding: Founding,
     timing: Timing,
-    /// Drawn at this start.
+    /// A random value generated at this boot.
     start: u32,
     identity: Mutex<Identity>,
-    /// Held while it is written, however the task ends that wanted it.
+    /// Held while the identity is being saved, even if the requesting task is aborted.
     saving: Arc<AsyncMutex<()>>,
     finder: Finder,
     known: Mutex<Known>,
-    /// Why this node serves nothing; never taken back.
+    /// The reason this node is fenced and serves nothing. Never reset.
     fence: channel::Sender<Option<String>>,
-    /// What keeps this node from being ready, while it has no seat.
+    /// The reason this node is not ready while it has no member identity.
     waiting: Mutex<Option<String>>,
-    /// Whether the clock is off, and how far.
+    /// The clock's offset, if it exceeds the tolerance.
     clock_off: Mutex<Option<i64>>,
-    /// The others' clocks.
+    /// The peers' clocks.
     clocks: Arc<PeerClocks>,
-    /// What was committed when this node first heard from a leader.
+    /// The commit index when this node first heard from a leader.
     target: OnceLock<u64>,
     reform: AtomicBool,
-    /// Whether this node was told to leave, so that it does not ask to come back.
+    /// Whether this node was ordered to leave, so that it does not rejoin.
     leaving: AtomicBool,
     net: OnceLock<Net>,
     raft: OnceLock<Raft>,
     proposer: OnceLock<Weak<Proposer>>,
 }
 
-/// Locks; what is inside is whole even after a panic.
+/// Locks a mutex, ignoring poisoning: the data stays consistent after a panic.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Members {
-    /// Of a node whose disk has that identity.
+    /// Creates the membership manager for a node with this disk identity.
     pub(crate) fn new(
         dir: PathBuf,
         settings: &NetworkSettings,
@@ -136,7 +136,7 @@ impl Members {
         members
     }
 
-    /// What this node says of itself at each handshake.
+    /// Returns this node's handshake message.
     pub(crate) fn hello(&self) -> Hello {
         let identity = lock(&self.identity);
         let seat = identity.seat.as_ref();
@@ -155,23 +155,23 @@ impl Members {
         }
     }
 
-    /// The version that the cluster has; 0: this node has no state yet.
+    /// Returns the cluster version; 0 if this node has no state yet.
     fn cluster_version(&self) -> u32 {
         let proposer = self.proposer.get().and_then(Weak::upgrade);
         proposer.map_or(0, |proposer| proposer.shared.read().cluster_version)
     }
 
-    /// The others' clocks, as they tell them.
+    /// Returns the clocks that the peers reported.
     pub(crate) fn clocks(&self) -> Arc<PeerClocks> {
         Arc::clone(&self.clocks)
     }
 
-    /// Where a member was found that does not answer where the membership says it is.
+    /// Returns the address at which discovery found a member that is unreachable at its recorded address.
     pub(crate) fn address(&self, id: u64) -> Option<String> {
         lock(&self.known).places.get(&id).cloned()
     }
 
-    /// Begins to keep the membership, over a running Raft; the handles end it.
+    /// Starts the membership tasks on a running Raft and returns their abort handles.
     pub(crate) fn start(self: &Arc<Self>, net: &Net, proposer: &Arc<Proposer>) -> Vec<AbortHandle> {
         drop(self.net.set(net.clone()));
         drop(self.raft.set(proposer.raft.clone()));
@@ -188,7 +188,7 @@ impl Members {
         ]
     }
 
-    /// Whether this disk took part in its group before.
+    /// Whether this disk has participated in its group before.
     pub(crate) fn was_formed(&self) -> bool {
         lock(&self.identity).is_formed
     }
@@ -213,12 +213,12 @@ impl Members {
         self.raft_metrics().is_some_and(|metrics| metrics.state == ServerState::Leader)
     }
 
-    /// Whether a leader that a majority follows was heard lately, and what it said is applied.
+    /// Whether this node recently heard from a leader with a quorum and has applied what was committed by then.
     fn is_informed(&self) -> bool {
         self.proposer.get().and_then(Weak::upgrade).is_some_and(|proposer| proposer.is_informed())
     }
 
-    /// Stops this node for good: its word must not count any more.
+    /// Stops this node permanently, because its votes and responses must no longer count.
     fn fence(&self, why: String) {
         self.fence.send_if_modified(|fence| {
             if fence.is_none() {
@@ -230,15 +230,16 @@ impl Members {
         });
     }
 
-    /// Why this node is fenced, if it is.
+    /// Returns the reason this node is fenced, if it is.
     pub(crate) fn fenced(&self) -> Option<String> {
         self.fence.borrow().clone()
     }
 
-    /// Why this node is not ready; `None`: it is. Asked at every probe, so the answer comes from memory.
+    /// Returns the reason this node is not ready; `None` if it is ready. Called for every probe, so it reads only
+    /// memory.
     ///
-    /// Ready means: it has a seat, knows a leader, has applied what was committed when it first heard from
-    /// one, is not fenced, and its clock can be trusted.
+    /// A node is ready if it has a member identity, knows a leader, has applied what was committed when it first heard
+    /// from one, is not fenced, and has a trustworthy clock.
     pub(crate) fn unready(&self) -> Option<String> {
         if let Some(why) = self.fenced() {
             return Some(why);
@@ -267,7 +268,7 @@ impl Members {
         Some(format!("the clock is {off} ms off the other nodes' clocks"))
     }
 
-    /// Fails where this node is fenced.
+    /// Fails if this node is fenced.
     fn check_fence(&self) -> Result<(), Error> {
         match self.fenced() {
             Some(why) => Err(Error::Fenced(why)),

@@ -1,4 +1,4 @@
-//! What operators ask for, and what they are told.
+//! Operator commands and the cluster status.
 
 use std::{
     collections::BTreeSet,
@@ -10,18 +10,18 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     Members, lock,
-    question::{Answer, Letter, Question},
+    message::{Answer, Letter, Question},
     status::{Node, Role, Status},
 };
 use crate::{Error, engine::housekeeping::make_snapshot, versions};
 
-/// How long an operator waits for a change of the membership.
+/// The time for which an operator's command waits for a membership change.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// How long an operator waits for a snapshot.
+/// The time for which an operator's command waits for a snapshot.
 const SNAPSHOT: Duration = Duration::from_mins(5);
 
 impl Members {
-    /// How the cluster is: as its leader sees it, or as this node does.
+    /// Returns the cluster's status as the leader sees it, or else as this node does.
     pub(crate) async fn overall(self: &Arc<Self>) -> Status {
         match self.answer(Letter { question: Question::Status, hops: 0 }).await {
             Answer::Status(status) => *status,
@@ -29,15 +29,15 @@ impl Members {
         }
     }
 
-    /// Proposes an address to look at.
+    /// Adds an address to discovery.
     pub(crate) fn propose_address(&self, address: String) {
         self.finder.add(address);
     }
 
-    /// Forms a new epoch with the nodes that are here, as soon as they see each other.
+    /// Forms a new epoch with the nodes that are present, as soon as they see each other.
     ///
     /// # Errors
-    /// When this node has a seat: then there is a group, and this is not how to mend it.
+    /// If this node has a member identity: a group then exists and must be recovered another way.
     pub(crate) fn reform(&self) -> Result<(), Error> {
         if self.id().is_some() {
             return Err(Error::Refused(
@@ -50,10 +50,10 @@ impl Members {
         Ok(())
     }
 
-    /// Takes this node out of the cluster for good: it gives up leadership and its vote.
+    /// Removes this node from the cluster permanently. It gives up leadership and its vote.
     ///
     /// # Errors
-    /// Why it cannot leave.
+    /// The reason it cannot leave.
     pub(crate) async fn leave(self: &Arc<Self>) -> Result<(), Error> {
         let Some(id) = self.id() else { return Err(Error::Refused("this node is no member".to_owned())) };
         if self.is_leader() {
@@ -74,7 +74,7 @@ impl Members {
         asked
     }
 
-    /// Writes the state down now.
+    /// Takes a snapshot now.
     ///
     /// # Errors
     /// [`Error::Stopped`] before there is a state, and after this node has stopped.
@@ -83,10 +83,10 @@ impl Members {
         timeout(SNAPSHOT, make_snapshot(&proposer)).await.unwrap_or(Err(Error::Timeout))
     }
 
-    /// Takes a member out that does not answer.
+    /// Removes an unresponsive member.
     ///
     /// # Errors
-    /// Why it stays.
+    /// The reason it cannot be removed.
     pub(crate) async fn remove_member(self: &Arc<Self>, name: String) -> Result<(), Error> {
         if name.starts_with('#') {
             return Err(Error::Refused(format!("no member is named {name}")));
@@ -94,18 +94,18 @@ impl Members {
         self.ask_for(Question::Remove(name)).await
     }
 
-    /// Has that member lead, or whoever is best.
+    /// Transfers leadership to this member, or to the best candidate.
     ///
     /// # Errors
-    /// Why it does not.
+    /// The reason the transfer failed.
     pub(crate) async fn transfer_leadership(self: &Arc<Self>, to: Option<String>) -> Result<(), Error> {
         self.ask_for(Question::Transfer(to)).await
     }
 
-    /// Has the leader do something, and says what became of it.
+    /// Sends a request to the leader and returns its result.
     ///
     /// # Errors
-    /// The leader's refusal, or that there is none.
+    /// If the leader rejects the request, or there is no leader.
     async fn ask_for(self: &Arc<Self>, question: Question) -> Result<(), Error> {
         let until = Instant::now() + PATIENCE;
         loop {
@@ -118,7 +118,7 @@ impl Members {
         }
     }
 
-    /// As leader: removes a member by its name, or by its id behind a `#`.
+    /// As leader, removes a member by its name, or by its ID prefixed with `#`.
     pub(super) async fn remove(self: &Arc<Self>, name: &str) -> Answer {
         let Some(metrics) = self.raft_metrics() else { return Answer::NoLeader };
         let config = metrics.membership_config.membership();
@@ -168,7 +168,7 @@ impl Members {
         Answer::No(format!("{name} could not be removed in time; is a majority of the voters there?"))
     }
 
-    /// As leader: hands the leadership to a member, or to whoever is best.
+    /// As leader, transfers leadership to a member, or to the best candidate.
     pub(super) async fn transfer(&self, name: Option<&str>) -> Answer {
         let (Some(raft), Some(metrics)) = (self.raft.get(), self.raft_metrics()) else {
             return Answer::NoLeader;
@@ -202,10 +202,10 @@ impl Members {
         }
     }
 
-    /// Hands the leadership to whoever is best; who else leads is for the others to find out.
+    /// Transfers leadership to the best candidate, and only logs a failure.
     pub(super) async fn give_up_leadership(&self) {
         if let Answer::No(why) = self.transfer(None).await {
-            tracing::warn!("this node should not lead, and nobody takes over: {why}");
+            tracing::warn!("this node should not be the leader, but the transfer failed: {why}");
         }
     }
 
@@ -214,7 +214,7 @@ impl Members {
         lock(&self.identity).seat.as_ref().is_some_and(|seat| !seat.founders.is_empty())
     }
 
-    /// How the cluster is, as this node sees it.
+    /// Returns the cluster's status as this node sees it.
     pub(super) fn status(&self) -> Status {
         let Some(metrics) = self.raft_metrics() else {
             return Status { cluster: self.cluster.clone(), epoch: self.epoch(), ..Status::default() }
@@ -239,7 +239,7 @@ impl Members {
                 (false, Some(heard)) => heard.pulse.unready.clone(),
                 (false, None) => None,
             };
-            // A pulse comes every second: one may be late.
+            // Heartbeats come every second; allow one to be late.
             let answers = silent < self.timing.lost.max(Duration::from_secs(3));
             let problem = if answers { unready } else { Some("does not answer".to_owned()) };
             let role = match (seen.is_voter, metrics.current_leader == Some(seen.id)) {
@@ -275,12 +275,12 @@ impl Members {
         .concluded()
     }
 
-    /// In the status a node is well when it could serve if there were a majority: that there is none is said apart.
+    /// Returns the reason this node is not ready, ignoring a missing quorum, which the status reports separately.
     fn unready_but_for_quorum(&self) -> Option<String> {
         self.unready().filter(|_| self.raft_metrics().is_some_and(|metrics| metrics.current_leader.is_some()))
     }
 
-    /// Publishes numbers.
+    /// Publishes metrics.
     pub(super) fn publish(&self) {
         let Some(metrics) = self.raft_metrics() else { return };
         let gauge = |name: &'static str, value: u64| metrics::gauge!(name).set(crate::shared::as_f64(value));

@@ -1,8 +1,8 @@
-//! What the leader changes in the membership next. Pure: one change at a time, the rest is seen to later.
+//! A pure decision on the leader's next membership change, one change at a time.
 //!
-//! Voters are 1, 3 or 5. A dead voter gives its place only to a healthy learner; a node that came back with a
-//! new disk takes the place of the one that had its name, in one change. Nothing is done that those who answer
-//! could not decide: a majority of the voters before and of the voters after must be there.
+//! There are 1, 3 or 5 voters. A dead voter is replaced only by a healthy learner; a node that returns with a new disk
+//! replaces the member with its name in one change. A change is made only if the responding nodes can commit it: a
+//! majority of both the old and the new voters must be reachable.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,16 +12,16 @@ use std::{
 use super::bootstrap::ordinal;
 use crate::Member;
 
-/// Entries that a learner may be behind and still count as caught up.
+/// The number of entries by which a learner may lag and still count as caught up.
 pub(crate) const CAUGHT_UP: u64 = 256;
 
-/// Times after which silence means something.
+/// The timeouts after which unresponsive members are replaced or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Patience {
-    /// A voter that is silent for so long gives its place to a healthy learner, if there is one, and is removed
-    /// when the replicas file says that it is not wanted. Default: 30 s.
+    /// The time after which an unresponsive voter is replaced by a healthy learner, if there is one, or removed if the
+    /// replicas file excludes it. Default: 30 s.
     pub replace: Duration,
-    /// A member that is silent for so long is removed where no file says how many are wanted. Default: 10 min.
+    /// The time after which an unresponsive member is removed if there is no replicas file. Default: 10 min.
     pub remove: Duration,
 }
 
@@ -37,45 +37,45 @@ pub(crate) struct Seen {
     pub(crate) id: u64,
     pub(crate) name: String,
     pub(crate) is_voter: bool,
-    /// Since it last answered the leader.
+    /// The time since it last responded to the leader.
     pub(crate) silent: Duration,
-    /// Entries that it is behind; `None`: not known.
+    /// The number of entries by which it lags; `None` if unknown.
     pub(crate) lag: Option<u64>,
 }
 
-/// What the leader knows.
+/// The information available to the leader.
 #[derive(Clone, Debug)]
 pub(crate) struct Outlook<'a> {
     /// The leader's own id.
     pub(crate) me: u64,
-    /// Whether a change stopped half-way.
+    /// Whether the membership is a joint configuration, left by an interrupted change.
     pub(crate) is_joint: bool,
     pub(crate) members: &'a [Seen],
-    /// Members that are to be reached elsewhere.
+    /// Members that have a new address.
     pub(crate) moved: &'a BTreeMap<u64, Member>,
-    /// Members that an operator wants gone.
+    /// Members that an operator asked to remove.
     pub(crate) unwanted: &'a BTreeSet<u64>,
-    /// How many nodes the replicas file asks for.
+    /// The number of nodes that the replicas file specifies.
     pub(crate) replicas: Option<u64>,
     pub(crate) patience: Patience,
-    /// Silence that counts as absence.
+    /// The time without a response after which a member counts as unreachable.
     pub(crate) lost: Duration,
 }
 
 /// One change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Change {
-    /// Finish the change that stopped half-way.
+    /// Completes an interrupted change.
     Finish,
     /// New addresses.
     Move(BTreeMap<u64, Member>),
-    /// These vote from now on; whoever does no longer stays as a learner.
+    /// Sets the voters. Former voters stay as learners.
     Voters(BTreeSet<u64>),
-    /// These learners are members no longer.
+    /// Removes these learners.
     Forget(BTreeSet<u64>),
 }
 
-/// Decides.
+/// Decides the next change.
 pub(crate) fn next(outlook: &Outlook<'_>) -> Option<Change> {
     if outlook.is_joint {
         return Some(Change::Finish);
@@ -106,8 +106,8 @@ impl Outlook<'_> {
         self.answers(seen) && seen.lag.is_some_and(|lag| lag <= CAUGHT_UP)
     }
 
-    /// Whether a later disk of the same name is a member and can take over: the node is the same, the earlier
-    /// disk is not coming back.
+    /// Whether a member with the same name and a newer disk can take over. It is the same node, so the earlier disk
+    /// will not return.
     fn is_superseded(&self, seen: &Seen) -> bool {
         let later = self.members.iter().filter(|other| other.name == seen.name && other.id > seen.id);
         let mut later = later.filter(|other| !seen.is_voter || self.is_caught_up(other));
@@ -121,7 +121,7 @@ impl Outlook<'_> {
         }
     }
 
-    /// Members that do not belong any more.
+    /// Returns the members to remove.
     fn gone(&self) -> BTreeSet<u64> {
         let voters = self.voters().count();
         let answering = self.voters().filter(|seen| self.answers(seen)).count();
@@ -130,7 +130,7 @@ impl Outlook<'_> {
             let is_unwanted = self.unwanted.contains(&seen.id);
             let is_scaled_away = self.is_beyond(seen) && seen.silent >= self.patience.replace;
             let is_long_silent = seen.silent >= self.patience.remove && (!seen.is_voter || may_forget_voters);
-            // Where the file says that it is wanted, it is waited for.
+            // A member that the replicas file includes is waited for.
             let is_wanted = self.replicas.is_some() && ordinal(&seen.name).is_some() && !self.is_beyond(seen);
             let is_forgotten = is_long_silent && !is_wanted;
             is_unwanted
@@ -140,7 +140,7 @@ impl Outlook<'_> {
         self.members.iter().filter(is_gone).map(|seen| seen.id).collect()
     }
 
-    /// The voters that there should be: as many as can be of 1, 3 and 5, those first that are there.
+    /// Returns the desired voters: the largest possible set of 1, 3 or 5, preferring reachable members.
     fn wanted(&self, gone: &BTreeSet<u64>) -> BTreeSet<u64> {
         let rank = |seen: &Seen| match seen {
             seen if gone.contains(&seen.id) => None,
@@ -164,17 +164,17 @@ impl Outlook<'_> {
             3 | 4 => 3,
             _ => 5,
         };
-        // Two that are left of three stay three: whoever is silent keeps its place until it is replaced.
+        // Three voters with one down stay three: the unresponsive one remains until it is replaced.
         let count = if count < self.voters().count().min(3) && gone.is_empty() { 3 } else { count };
         usable.into_iter().take(count).map(|(.., id)| id).collect()
     }
 
-    /// A learner whose earlier disk still votes and answers: two nodes have one name.
+    /// Whether a learner's earlier disk still votes and responds, so that two nodes have the same name.
     fn waits_for_its_name(&self, seen: &Seen, gone: &BTreeSet<u64>) -> bool {
         self.voters().any(|voter| voter.name == seen.name && voter.id != seen.id && !gone.contains(&voter.id))
     }
 
-    /// Whether those who answer can decide on it, before and after.
+    /// Whether the responding members are a majority of both the old and the new voters.
     fn is_decidable(&self, before: &BTreeSet<u64>, after: &BTreeSet<u64>) -> bool {
         let has_majority = |voters: &BTreeSet<u64>| {
             let there = self.members.iter().filter(|seen| voters.contains(&seen.id) && self.answers(seen));

@@ -1,7 +1,7 @@
-//! What members ask each other about the membership. Encoded here, carried by `net` as bytes.
+//! Membership messages. They are encoded here and carried by `net` as bytes.
 //!
-//! A message is a version and a value in postcard's encoding. The enums only grow at their end; whoever does
-//! not know a question answers [`Answer::Unknown`].
+//! A message is a version followed by a postcard value. Enum variants may only be appended; a node responds to an
+//! unknown request with [`MembershipResponse::Unknown`].
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -9,65 +9,65 @@ use crate::Member;
 
 const VERSION: u8 = 1;
 
-/// A question.
+/// A membership request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Question {
-    /// How are you?
+    /// Requests the peer's status heartbeat.
     Pulse,
-    /// Which fresh nodes do you see, yourself included? By incarnation.
+    /// Requests the incarnations of the fresh nodes that the peer sees, including itself.
     Fresh,
-    /// An id, please, for a disk that has none. To the leader.
+    /// Asks the leader for an ID for a disk that has none.
     Seat,
-    /// Take me in, as a learner at first. To the leader.
+    /// Asks the leader to add the sender, initially as a learner.
     Join(Claim),
-    /// I am to be reached elsewhere now. To the leader.
+    /// Reports the sender's new address to the leader.
     Moved(Claim),
-    /// That node leaves for good. To the leader.
+    /// Asks the leader to remove a node permanently.
     Remove(String),
-    /// That node should lead, or anybody else. To the leader.
+    /// Asks the leader to transfer leadership to this node, or to any other.
     Transfer(Option<String>),
-    /// How is everybody? To the leader.
+    /// Asks the leader for the cluster's status.
     Status,
-    /// Is that id a member? To the leader.
+    /// Asks the leader whether this ID is a member.
     IsMember(u64),
 }
 
-/// Who says so.
+/// The ID, name and address that the sender claims.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Claim {
     pub(crate) id: u64,
     pub(crate) member: Member,
 }
 
-/// An answer.
+/// The response to a membership request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Answer {
-    /// The question is of a later version.
+    /// The request belongs to a later version.
     Unknown,
-    /// There is no leader to answer, or none that is known.
+    /// No leader exists or is known.
     NoLeader,
-    /// No, and why, for people.
+    /// The request was rejected, for this human-readable reason.
     No(String),
-    /// To `Pulse`.
+    /// The response to `StatusHeartbeat`.
     Pulse(Pulse),
-    /// To `Fresh`.
+    /// The response to `Fresh`.
     Fresh(Vec<[u8; 16]>),
-    /// To `Seat`.
+    /// The response to `MemberIdentity`.
     Seat {
         /// The group's epoch.
         epoch: u64,
         /// The id.
         id: u64,
     },
-    /// It is done.
+    /// The request was carried out.
     Done,
-    /// To `Status`.
+    /// The response to `Status`.
     Status(Box<super::status::Status>),
-    /// To `IsMember`.
+    /// The response to `IsMember`.
     IsMember(bool),
 }
 
-/// How a node is.
+/// The status that a node reports to its peers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pulse {
     /// Its Raft id, once it has one.
@@ -80,21 +80,21 @@ pub(crate) struct Pulse {
     pub(crate) supports: u32,
     /// Its term.
     pub(crate) term: u64,
-    /// Whom it takes for the leader.
+    /// The leader that it knows.
     pub(crate) leader: Option<u64>,
     /// The last entry that it has applied.
     pub(crate) applied: u64,
     /// The last entry in its log.
     pub(crate) last: u64,
-    /// Why it is not ready; `None`: it is.
+    /// The reason it is not ready; `None` if it is ready.
     pub(crate) unready: Option<String>,
 }
 
-/// A question with the number of times it may be passed on.
+/// A request with its hop count, which limits forwarding.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Letter {
     pub(crate) question: Question,
-    /// How many nodes have passed it on.
+    /// The number of nodes that have forwarded it.
     pub(crate) hops: u8,
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn encode<T: Serialize>(message: &T) -> Vec<u8> {
     postcard::to_extend(message, vec![VERSION]).unwrap_or_default()
 }
 
-/// Decodes a message; `None` when it is of a later version or garbled.
+/// Decodes a message; `None` if it is malformed or of a later version.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     match bytes.split_first() {
         Some((&VERSION, rest)) => postcard::from_bytes(rest).ok(),
@@ -112,7 +112,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 }
 
 impl Question {
-    /// Whether only the leader can answer.
+    /// Whether only the leader can handle the request.
     pub(crate) fn is_for_the_leader(&self) -> bool {
         !matches!(self, Self::Pulse | Self::Fresh)
     }

@@ -1,4 +1,4 @@
-//! The cluster's row in the database: who formed it, who is in it, how often each disk was started.
+//! The cluster's records in the database: its founders, its members and each disk's boot counter.
 
 use std::fmt;
 
@@ -7,16 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::Member;
 
-/// What the members ask of the database. Needed to form a cluster and to notice a disk that was rolled back;
-/// a member that is back, or a node that joins, does without while the database is away.
+/// The database interface for membership. It is needed to form a cluster and to detect a rolled-back disk; a node can
+/// restart or join while the database is unavailable.
 pub trait Registry: fmt::Debug + Send + Sync + 'static {
-    /// The newest epoch's row; `None`: no cluster was ever formed over this database.
+    /// Reads the newest epoch's row; `None` if no cluster was ever formed on this database.
     fn read(&self) -> BoxFuture<'_, Result<Option<ClusterRow>, RegistryError>>;
 
-    /// Writes the row of an epoch unless there is one, and answers the newest, which may be another's.
+    /// Writes an epoch's row unless one exists, and returns the newest row, which another node may have written.
     fn form(&self, row: ClusterRow) -> BoxFuture<'_, Result<ClusterRow, RegistryError>>;
 
-    /// Notes the members' names as the log entry at `at` says; older news than what stands is left aside.
+    /// Records the members' names as of the log entry `at`. An update older than the stored one is ignored.
     fn set_members(
         &self,
         epoch: u64,
@@ -24,14 +24,14 @@ pub trait Registry: fmt::Debug + Send + Sync + 'static {
         members: Vec<String>,
     ) -> BoxFuture<'_, Result<(), RegistryError>>;
 
-    /// Notes a start of a member's disk; `false` when that start, or a later one, was noted before.
+    /// Records a boot of a member's disk. Returns `false` if that boot or a later one is already recorded.
     fn note_boot(&self, epoch: u64, id: u64, boot: u64) -> BoxFuture<'_, Result<bool, RegistryError>>;
 }
 
-/// Why the database gave no answer.
+/// The reason a registry operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RegistryError {
-    /// It cannot be reached now.
+    /// The database is unavailable.
     #[error("the database is away")]
     Away(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// Its row cannot be read by this version.
@@ -42,58 +42,60 @@ pub enum RegistryError {
 /// The row of an epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterRow {
-    /// From 1; a higher one fences the lower ones.
+    /// The epoch, starting at 1. A higher one fences the lower ones.
     pub epoch: u64,
     /// The cluster's name.
     pub cluster: String,
-    /// Who initialises the group, and with whom; never changes.
+    /// The nodes that initialise the group. Never changes.
     pub founders: Vec<Founder>,
-    /// The members' names now.
+    /// The current members' names.
     pub members: Vec<String>,
 }
 
-/// One of those who form a group.
+/// A node that initialises a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Founder {
     /// The Raft id that it gets.
     pub id: u64,
     /// Its name.
     pub name: String,
-    /// Where its peers reached it then.
+    /// Its advertised address at that time.
     pub addr: String,
     /// Its disk's incarnation, in hexadecimal.
     pub incarnation: String,
 }
 
 impl Founder {
-    /// As the group is initialised with it.
+    /// Returns the member with which the group is initialised.
     pub(crate) fn member(&self) -> Member {
         Member::new(self.name.clone(), self.addr.clone())
     }
 }
 
-/// An incarnation as the row has it.
+/// Formats an incarnation as the row stores it.
 pub(crate) fn hex(incarnation: &[u8; 16]) -> String {
     incarnation.iter().fold(String::with_capacity(32), |text, byte| text + &format!("{byte:02x}"))
 }
 
-/// The id of the founder with that place, from 0, in an epoch.
+/// Returns the ID of an epoch's founder at this zero-based position.
 pub(crate) fn founder_id(epoch: u64, place: usize) -> u64 {
     base(epoch) + 1 + place as u64
 }
 
-/// The id of a node that was let in by the committed entry at `index`.
+/// Returns the ID of a node admitted by the committed entry at `index`.
 pub(crate) fn joiner_id(epoch: u64, index: u64) -> u64 {
     base(epoch) + FOUNDERS_MAX + index
 }
 
-/// Ids of an epoch are above those of the epochs before it: what a group assigned that was fenced off is never
-/// assigned again. 2^40 entries are 500 days at 25,000 a second; a group that has more goes on with the ids it has.
+/// Returns the base of an epoch's IDs. They are above those of earlier epochs, so IDs assigned by a fenced group are
+/// never reused.
+///
+/// 2^40 entries are 500 days at 25,000 per second; a group with more continues with the IDs that it has.
 fn base(epoch: u64) -> u64 {
     epoch.saturating_sub(1) << 40
 }
 
-/// Founders have the ids below.
+/// Founders have the IDs below this offset.
 const FOUNDERS_MAX: u64 = 64;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! How a node gets its seat: it founds, or it asks for one.
+//! Obtains a node's member identity, by founding a cluster or by requesting one from the leader.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +14,7 @@ use super::{
     Members,
     bootstrap::{self, Met, Scene, Step},
     lock,
-    question::{Answer, Letter, Question, decode, encode},
+    message::{Answer, Letter, Question, decode, encode},
     registry::{ClusterRow, Founder, RegistryError, hex},
 };
 use crate::{
@@ -26,19 +26,19 @@ use crate::{
     },
 };
 
-/// Between two looks around.
+/// The interval between discovery attempts.
 const LOOK: Duration = Duration::from_millis(250);
-/// How long one question may take.
+/// The timeout of one membership request.
 pub(super) const QUESTION: Duration = Duration::from_secs(2);
 
-/// What an attempt to find others was about, to notice that nothing changes.
+/// The fresh nodes and the epoch seen in one attempt, used to detect that nothing changed.
 type Signature = (BTreeSet<[u8; 16]>, u64);
 
 impl Members {
-    /// Waits until this node has a seat, and returns it. A disk that has one keeps it.
+    /// Waits until this node has a member identity and returns it. A disk keeps the one it has.
     ///
     /// # Errors
-    /// When the database is another cluster's, or the disk must not take part any more.
+    /// If the database belongs to another cluster, or the disk must no longer participate.
     pub(crate) async fn seat(self: &Arc<Self>, net: &Net) -> Result<Seat, Error> {
         if let Some(seat) = self.seat_now() {
             self.check_seat(&seat).await?;
@@ -57,8 +57,8 @@ impl Members {
         }
     }
 
-    /// Refuses a seat of another cluster, of an epoch that is over, or of a disk that was rolled back. With the
-    /// database away that is left to the peers.
+    /// Rejects the identity of another cluster, a past epoch or a rolled-back disk. If the database is unavailable, the
+    /// peers perform this check.
     async fn check_seat(&self, seat: &Seat) -> Result<(), Error> {
         if seat.cluster.is_empty() {
             return self.adopt(seat).await;
@@ -83,13 +83,13 @@ impl Members {
             }
             Ok(_) => self.note_own_boot(seat.epoch, seat.id).await,
             Err(error) => {
-                tracing::warn!(%error, "the cluster's row cannot be read; the peers will say whether this disk is current");
+                tracing::warn!(%error, "failed to read the cluster's database row; the peers will check whether this disk is current");
                 Ok(())
             }
         }
     }
 
-    /// A node that was alone becomes the first of a cluster, if the database knows none.
+    /// Makes a standalone node the first member of a cluster, if the database records none.
     async fn adopt(&self, seat: &Seat) -> Result<(), Error> {
         let refused = |why: String| Err(Error::Fenced(why));
         let Some(registry) = &self.founding.registry else {
@@ -124,11 +124,11 @@ impl Members {
             );
         }
         self.note_own_boot(seat.epoch, seat.id).await?;
-        tracing::info!("a node that was alone is the first of the cluster {}", self.cluster);
+        tracing::info!("the standalone node is now the first member of the cluster {}", self.cluster);
         self.take(Seat { cluster: self.cluster.clone(), ..seat.clone() }).await
     }
 
-    /// Notes this start in the database, which refuses it where it knows a later one.
+    /// Records this boot in the database, which rejects it if a later one is recorded.
     async fn note_own_boot(&self, epoch: u64, id: u64) -> Result<(), Error> {
         let Some(registry) = &self.founding.registry else { return Ok(()) };
         let boot = lock(&self.identity).boot;
@@ -139,13 +139,13 @@ impl Members {
                  lost; run `keyraft cluster join` to set the data folder aside and join anew"
             ))),
             Err(error) => {
-                tracing::warn!(%error, "this start was not noted in the database");
+                tracing::warn!(%error, "failed to record this boot in the database");
                 Ok(())
             }
         }
     }
 
-    /// Looks around once; returns a seat when there is one to take.
+    /// Runs one discovery attempt and returns a member identity if one is available.
     async fn look(
         self: &Arc<Self>,
         net: &Net,
@@ -211,7 +211,7 @@ impl Members {
                 tracing::info!(
                     epoch,
                     members = won.members.join(", "),
-                    "the cluster is formed by these nodes"
+                    "formed the cluster with these nodes"
                 );
             }
             Ok(_) => {}
@@ -231,7 +231,7 @@ impl Members {
         match ask(net, &Target::at(addr.clone()), Question::Seat).await {
             Some(Answer::Seat { epoch, id }) => {
                 self.note_own_boot(epoch, id).await?;
-                tracing::info!(epoch, id, via = addr, "this node has a seat in the cluster");
+                tracing::info!(epoch, id, via = addr, "this node was assigned a member id");
                 let founders = BTreeMap::new();
                 Ok(Some(Seat { cluster: self.cluster.clone(), epoch, id, founders }))
             }
@@ -246,13 +246,13 @@ impl Members {
         }
     }
 
-    /// Saves the seat before anything is done under its id.
+    /// Saves the member identity before anything is done under its ID.
     async fn take(&self, seat: Seat) -> Result<(), Error> {
         let identity = lock(&self.identity).clone();
         self.save(Identity { seat: Some(seat), ..identity }).await
     }
 
-    /// Saves that the log must be there from now on.
+    /// Records on disk that the log must exist from now on.
     pub(super) async fn note_formed(&self) -> Result<(), Error> {
         let identity = lock(&self.identity).clone();
         self.save(Identity { is_formed: true, ..identity }).await
@@ -271,12 +271,12 @@ impl Members {
         Ok(())
     }
 
-    /// Waits until nothing is being saved any more: then the folder may be somebody else's.
+    /// Waits until no save is in progress, so that the folder can be released.
     pub(crate) async fn saved(&self) {
         drop(self.saving.lock().await);
     }
 
-    /// Meets everybody who can be found, itself aside.
+    /// Performs a handshake with every other node that discovery finds.
     pub(super) async fn meet(&self, net: &Net) -> Vec<Met> {
         let own = lock(&self.identity).incarnation;
         let addresses = self.finder.find().await.into_iter().filter(|addr| *addr != self.me.addr);
@@ -304,7 +304,7 @@ impl Members {
         .await
     }
 
-    /// Publishes why there is no seat yet; logged when it changes.
+    /// Publishes the reason there is no member identity yet, and logs it when it changes.
     pub(super) fn wait(&self, why: String) {
         let mut waiting = lock(&self.waiting);
         if waiting.as_ref() != Some(&why) {
@@ -324,20 +324,20 @@ fn other_cluster(row: &ClusterRow, ours: &str) -> String {
     format!("this database is of the cluster {:?}, and this node of {ours:?}", row.cluster)
 }
 
-/// Asks one node.
+/// Sends a request to one node.
 pub(super) async fn ask(net: &Net, to: &Target, question: Question) -> Option<Answer> {
     pass_on(net, to, &Letter { question, hops: 0 }).await
 }
 
-/// Sends a letter and reads the answer.
+/// Sends an envelope and decodes the response.
 pub(super) async fn pass_on(net: &Net, to: &Target, letter: &Letter) -> Option<Answer> {
     match net.call(to, Lane::Raft, &Request::Members(encode(letter)), QUESTION).await {
         Ok(Response::Members(bytes)) => decode(&bytes),
         Ok(_) => None,
-        // It will not talk to this node, and says why.
+        // The peer does not admit this node and gives a reason.
         Err(CallError::Refused(Refusal::Stranger(why))) => Some(Answer::No(why)),
         Err(error) => {
-            tracing::debug!(to = to.addr, %error, "a question of the membership got no answer");
+            tracing::debug!(to = to.addr, %error, "membership request failed");
             None
         }
     }

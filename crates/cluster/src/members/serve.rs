@@ -1,4 +1,4 @@
-//! Answers to what other members ask.
+//! Handles membership requests from other nodes.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,17 +11,18 @@ use super::{
     Members,
     known::Heard,
     lock,
-    question::{Answer, Claim, Letter, Pulse, Question, decode, encode},
+    message::{Answer, Claim, Letter, Pulse, Question, decode, encode},
     registry::joiner_id,
     seat::{ask, pass_on},
 };
 use crate::{Member, engine::types::Types, net::Target, time, versions};
 
-/// How many nodes may pass a letter on: the first to its leader, and once more where that has just changed.
+/// The maximum number of times a request is forwarded: once to the leader, and once more if the leader has just
+/// changed.
 const HOPS: u8 = 2;
 
 impl Members {
-    /// Answers a peer that was admitted.
+    /// Handles a request from an admitted peer.
     pub(crate) fn serve(self: &Arc<Self>, bytes: &[u8]) -> BoxFuture<'static, Vec<u8>> {
         let (members, letter) = (Arc::clone(self), decode::<Letter>(bytes));
         async move {
@@ -34,7 +35,7 @@ impl Members {
         .boxed()
     }
 
-    /// Answers, or has the leader answer.
+    /// Handles a request, or forwards it to the leader.
     pub(super) async fn answer(self: &Arc<Self>, letter: Letter) -> Answer {
         if letter.question.is_for_the_leader() && !self.is_leader() {
             return self.to_the_leader(letter).await;
@@ -63,14 +64,14 @@ impl Members {
         pass_on(net, &target, &letter).await.unwrap_or(Answer::NoLeader)
     }
 
-    /// How to reach a member: where discovery found it, if it was looked for.
+    /// Returns the target for a member, preferring the address at which discovery found it.
     pub(super) fn target_of(&self, id: u64, metrics: &openraft::RaftMetrics<Types>) -> Option<Target> {
         let member = metrics.membership_config.membership().get_node(&id)?;
         let addr = self.address(id).unwrap_or_else(|| member.addr.clone());
         Some(Target::member(id, &Member::new(member.name.clone(), addr)))
     }
 
-    /// How this node is.
+    /// Returns this node's status heartbeat.
     pub(super) fn pulse(&self) -> Pulse {
         let metrics = self.raft_metrics();
         let of = |read: fn(&openraft::RaftMetrics<Types>) -> u64| metrics.as_ref().map_or(0, read);
@@ -87,7 +88,7 @@ impl Members {
         }
     }
 
-    /// Notes a pulse.
+    /// Records a peer's status heartbeat.
     pub(super) fn heard(&self, id: u64, pulse: Pulse, sent_ms: i64, took: Duration) {
         let half = i64::try_from(took.as_millis() / 2).unwrap_or(i64::MAX);
         let offset = pulse.clock.saturating_sub(sent_ms.saturating_add(half));
@@ -95,7 +96,7 @@ impl Members {
         lock(&self.known).pulses.insert(id, Heard { pulse, at: Instant::now(), offset });
     }
 
-    /// An id that no disk ever had: the index of an entry that is committed now.
+    /// Assigns an ID that no disk ever had, derived from the index of a newly committed entry.
     async fn new_seat(&self) -> Answer {
         let Some(raft) = self.raft.get() else { return Answer::NoLeader };
         match raft.write_blank().await {
@@ -107,7 +108,7 @@ impl Members {
         }
     }
 
-    /// Whether an id is a member, as of now.
+    /// Checks linearizably whether an ID is a member.
     async fn is_member(&self, id: u64) -> Answer {
         let Some(raft) = self.raft.get() else { return Answer::NoLeader };
         if raft.ensure_linearizable(ReadPolicy::ReadIndex).await.is_err() {
@@ -119,10 +120,10 @@ impl Members {
         Answer::IsMember(is_member)
     }
 
-    /// Checks that whoever claims an id is to be reached where it says, under the name that it says.
+    /// Checks that the node that claims an ID is reachable at its claimed address and under its claimed name.
     ///
     /// # Errors
-    /// Why not, in words.
+    /// A human-readable reason.
     pub(super) async fn verify(&self, claim: &Claim) -> Result<(), String> {
         let Some(net) = self.net.get() else { return Err("starting".to_owned()) };
         let member = &claim.member;
@@ -142,7 +143,7 @@ impl Members {
     async fn note_move(&self, claim: Claim) -> Answer {
         match self.verify(&claim).await {
             Ok(()) => {
-                tracing::info!(member = %claim.member, "a member is to be reached elsewhere");
+                tracing::info!(member = %claim.member, "a member has a new address");
                 lock(&self.known).moved.insert(claim.id, claim.member);
                 Answer::Done
             }
@@ -150,7 +151,7 @@ impl Members {
         }
     }
 
-    /// Asks whoever can be found, one after the other, until somebody knows.
+    /// Sends a request to each known node in turn until one can handle it.
     pub(super) async fn ask_anybody(&self, question: &Question) -> Option<Answer> {
         let (Some(net), Some(metrics)) = (self.net.get(), self.raft_metrics()) else { return None };
         let own = self.id();
@@ -161,7 +162,7 @@ impl Members {
         for target in members.chain(found.map(Target::at)) {
             match ask(net, &target, question.clone()).await {
                 None | Some(Answer::NoLeader | Answer::Unknown) => {}
-                // Another may know this node.
+                // Another node may admit this one.
                 Some(Answer::No(why)) => refused = Some(Answer::No(why)),
                 answer => return answer,
             }

@@ -1,23 +1,23 @@
-//! What a node must be told to form a group or to find the one that is there.
+//! The settings for forming a group or finding an existing one.
 
 use std::{path::PathBuf, sync::Arc};
 
 use super::{plan::Patience, registry::Registry};
 use crate::{Operators, discovery::Discovery};
 
-/// How nodes find each other and become a group.
+/// The settings with which nodes find each other and form a group.
 #[derive(Clone, Debug)]
 pub struct Founding {
-    /// How many fresh nodes form a group: 1, 3 or 5. Those that come later join.
+    /// The number of fresh nodes that form a group: 1, 3 or 5. Later nodes join.
     pub expect: usize,
-    /// Where other nodes may be.
+    /// The source of peer addresses.
     pub discovery: Discovery,
     /// The cluster's row in the database. Without it a node never forms a group; it can only join one.
     pub registry: Option<Arc<dyn Registry>>,
-    /// A file that holds how many nodes there should be; a change of it needs no restart.
+    /// A file that holds the desired number of nodes. Changes take effect without a restart.
     pub replicas_file: Option<PathBuf>,
-    /// When silence means something.
+    /// The timeouts for unresponsive members.
     pub patience: Patience,
-    /// An operator's way to the node, which leads somewhere once the node opens.
+    /// The handle for operator commands, which is bound once the node opens.
     pub operators: Operators,
 }

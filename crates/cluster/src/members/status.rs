@@ -1,4 +1,4 @@
-//! How the cluster is, in numbers for programs and in words for people.
+//! The cluster's status, as data and as a human-readable summary.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 pub struct Status {
     /// The cluster's name.
     pub cluster: String,
-    /// Its epoch; a group that was formed anew has a higher one.
+    /// Its epoch, which increases when the group is formed again.
     pub epoch: u64,
     /// One or two sentences: how many nodes are healthy, and how many may be lost.
     pub summary: String,
-    /// How many voters may be lost from now on without anything stopping.
+    /// The number of further voters that can fail without losing the quorum.
     pub can_lose: u32,
     /// The leader's name, if there is one.
     pub leader: Option<String>,
@@ -34,39 +34,39 @@ pub struct Node {
     pub id: u64,
     /// Its name.
     pub name: String,
-    /// Where its peers reach it.
+    /// Its advertised address.
     pub address: String,
-    /// What it does.
+    /// Its role.
     pub role: Role,
-    /// Whether it answers and is ready.
+    /// Whether it responds and is ready.
     pub healthy: bool,
-    /// What is wrong with it, if anything is known.
+    /// Its problem, if one is known.
     pub problem: Option<String>,
-    /// Milliseconds since it last answered.
+    /// Milliseconds since it last responded.
     pub silent_ms: u64,
-    /// Entries that it is behind the leader.
+    /// The number of entries by which it lags behind the leader.
     pub lag: Option<u64>,
-    /// How far its clock is from the leader's, in milliseconds.
+    /// The offset of its clock from the leader's, in milliseconds.
     pub clock_offset_ms: Option<i64>,
     /// The highest cluster version that it supports.
     pub supports: Option<u32>,
 }
 
-/// What a member does.
+/// The Raft role of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Decides the order of everything.
+    /// Orders and replicates all entries.
     Leader,
-    /// Keeps everything and elects.
+    /// Replicates the log and votes in elections.
     Voter,
-    /// Keeps everything, and takes a voter's place when it is needed.
+    /// Replicates the log without voting, and replaces a voter when needed.
     #[default]
     Learner,
 }
 
 impl Status {
-    /// Fills in what follows from the nodes.
+    /// Computes the fields that are derived from the nodes.
     pub(crate) fn concluded(mut self) -> Self {
         let voters = self.nodes.iter().filter(|node| node.role != Role::Learner);
         let (total, healthy) = voters

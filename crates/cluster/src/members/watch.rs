@@ -1,6 +1,6 @@
-//! What a member does all the time: tells the others how it is, hears how they are, notices what is wrong.
+//! A member's background tasks: exchanging status heartbeats with its peers and detecting problems.
 //!
-//! Each loop is on its own, ends with its node, and goes on after every failure.
+//! Each loop runs independently, ends with its node, and continues after every failure.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -9,21 +9,21 @@ use tokio::time::{Instant, interval, sleep};
 
 use super::{
     Members, clock, lock,
-    question::{Answer, Claim, Question},
+    message::{Answer, Claim, Question},
     seat::ask,
 };
 use crate::{net::Target, time};
 
-/// Between two pulses.
+/// The interval between status heartbeats.
 const PULSE: Duration = Duration::from_secs(1);
-/// Pulses older than this say nothing about a clock.
+/// The maximum age of a heartbeat that is used for the clock check.
 const FRESH: Duration = Duration::from_secs(5);
-/// Between two looks for members that do not answer.
+/// The interval between searches for unreachable members.
 const PLACES: Duration = Duration::from_secs(2);
-/// Between two looks at the database's epoch.
+/// The interval between checks of the database's epoch.
 const EPOCH: Duration = Duration::from_secs(30);
 
-/// Asks everybody how he is, and judges this node's clock by the answers.
+/// Requests every peer's status heartbeat and checks this node's clock against the responses.
 pub(super) async fn pulses(members: Arc<Members>) {
     let mut every = interval(PULSE);
     loop {
@@ -49,7 +49,8 @@ async fn pulse(members: &Arc<Members>, id: u64, target: Target) {
     }
 }
 
-/// A node whose clock is off must not date what others do: it gives up leadership, and does not stand for it.
+/// Checks this node's clock. A node with a wrong clock must not timestamp entries, so it gives up leadership and does
+/// not stand for election.
 async fn judge_clock(members: &Arc<Members>) {
     let theirs: Vec<i64> = lock(&members.known).recent(FRESH).map(|(_, heard)| heard.offset).collect();
     let offset = clock::offset(&theirs);
@@ -60,7 +61,7 @@ async fn judge_clock(members: &Arc<Members>) {
     if is_off && !was_off {
         tracing::error!(
             offset_ms = offset,
-            "this node's clock is off the other nodes' clocks: it leads no more"
+            "this node's clock is off the other nodes' clocks; it gives up leadership"
         );
         metrics::counter!("keyraft_cluster_clock_alarms_total").increment(1);
         raft.runtime_config().elect(false);
@@ -74,7 +75,7 @@ async fn judge_clock(members: &Arc<Members>) {
     }
 }
 
-/// Looks for members that do not answer where the membership says they are.
+/// Searches for members that are unreachable at their recorded address.
 pub(super) async fn places(members: Arc<Members>) {
     let mut every = interval(PLACES);
     loop {
@@ -102,14 +103,14 @@ pub(super) async fn places(members: Arc<Members>) {
             if recorded.get(&id) != Some(&met.at) {
                 let before = lock(&members.known).places.insert(id, met.at.clone());
                 if before.as_ref() != Some(&met.at) {
-                    tracing::info!(member = met.name, at = met.at, "a member was found elsewhere");
+                    tracing::info!(member = met.name, at = met.at, "found a member at a new address");
                 }
             }
         }
     }
 }
 
-/// Has the membership say where this node is, and that it is a member at all.
+/// Keeps this node in the membership, with its current address.
 pub(super) async fn own_place(members: Arc<Members>) {
     let mut said = None;
     loop {
@@ -125,7 +126,7 @@ pub(super) async fn own_place(members: Arc<Members>) {
                 if members.is_informed() {
                     continue;
                 }
-                // A member that was removed while it was away does not know that it was.
+                // A member that was removed while it was down has not learned of its removal.
                 match members.ask_anybody(&Question::IsMember(id)).await {
                     Some(Answer::IsMember(false)) => Question::Join(claim),
                     _ => continue,
@@ -140,7 +141,7 @@ pub(super) async fn own_place(members: Arc<Members>) {
             None => Question::Join(claim),
         };
         let answer = if members.is_leader() {
-            Some(members.answer(super::question::Letter { question, hops: 0 }).await)
+            Some(members.answer(super::message::Letter { question, hops: 0 }).await)
         } else {
             members.ask_anybody(&question).await
         };
@@ -150,14 +151,14 @@ pub(super) async fn own_place(members: Arc<Members>) {
             if why.starts_with(super::lead::CHANGING) {
                 tracing::info!("waiting to join the cluster: {why}");
             } else {
-                tracing::warn!("the cluster does not take this node in: {why}");
+                tracing::warn!("the cluster refused to add this node: {why}");
             }
             said = Some(why);
         }
     }
 }
 
-/// Notices a higher epoch in the database, where no peer tells of it.
+/// Detects a higher epoch in the database, in case no peer reports it.
 pub(super) async fn epoch(members: Arc<Members>) {
     let Some(registry) = members.founding.registry.clone() else { return };
     loop {
@@ -172,13 +173,13 @@ pub(super) async fn epoch(members: Arc<Members>) {
     }
 }
 
-/// Notes on disk that this node takes part, once its log says so: from then on the log must be there.
+/// Records on disk that this node participates once it has a log, which must exist from then on.
 pub(super) async fn formed(members: Arc<Members>) {
     while !members.was_formed() {
         sleep(PULSE / 20).await;
         let has_log = members.raft_metrics().is_some_and(|metrics| metrics.last_log_index.is_some());
         if has_log && let Err(error) = members.note_formed().await {
-            tracing::error!(%error, "the identity was not saved");
+            tracing::error!(%error, "failed to save the node's identity");
         }
     }
 }
@@ -190,6 +191,6 @@ pub(super) async fn stop(members: Arc<Members>) {
         && let Some(raft) = members.raft.get()
         && let Err(error) = raft.shutdown().await
     {
-        tracing::warn!(%error, "raft did not stop in order");
+        tracing::warn!(%error, "raft did not shut down cleanly");
     }
 }

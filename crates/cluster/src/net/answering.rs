@@ -1,4 +1,4 @@
-//! The answering side of a connection: begins questions in the order they came, answers in any.
+//! The server side of a connection. Requests are started in arrival order and may complete in any order.
 
 use std::{
     io,
@@ -23,12 +23,12 @@ use super::{
     wire::{self, Hello, Refusal, Response},
 };
 
-/// Questions of one connection that may be in the works.
+/// The maximum number of requests in progress per connection.
 const MAX_REQUESTS: usize = 8_192;
-/// Bytes of questions of one connection that may be in the works.
+/// The maximum bytes of requests in progress per connection.
 const MAX_BYTES: usize = 64 << 20;
 
-/// Answers until the connection ends.
+/// Serves requests until the connection ends.
 pub(crate) async fn answer<S>(stream: S, peer: Hello, serve: Arc<dyn Serve>, patience: Patience)
 where
     S: AsyncRead + AsyncWrite + Send + 'static,
@@ -58,16 +58,16 @@ async fn read_all<R: AsyncRead + Unpin>(
             Kind::Ping => outbox.put(Frame::bare(Kind::Pong)),
             Kind::Request => begin(frame, peer, &serve, &outbox, &load).await,
             Kind::Hello | Kind::Response | Kind::Pong => {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "not a question"));
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "expected a request frame"));
             }
         };
         if !is_put {
-            return Err(io::Error::other("the peer does not take its answers"));
+            return Err(io::Error::other("the peer is not reading its responses"));
         }
     }
 }
 
-/// Begins a question; whether the connection can go on.
+/// Starts a request and returns whether the connection can continue.
 async fn begin(
     frame: Frame,
     peer: &Hello,
@@ -81,7 +81,8 @@ async fn begin(
     let Ok(request) = wire::decode(&frame.payload) else {
         return respond(outbox, frame.number, &Response::Refused(Refusal::Unknown));
     };
-    // The first poll is what puts it in order; without a budget it could be put off, and overtaken.
+    // The first poll fixes the request's order. Tokio's cooperative budget could defer it and let a later request
+    // overtake it.
     let mut answer = unconstrained(serve.serve(peer, request));
     match poll!(Pin::new(&mut answer)) {
         std::task::Poll::Ready(response) => respond(outbox, frame.number, &response),
@@ -102,7 +103,7 @@ fn respond(outbox: &Outbox, number: u64, response: &Response) -> bool {
     outbox.put(Frame { kind: Kind::Response, number, payload: payload.unwrap_or_default() })
 }
 
-/// What one connection has in the works.
+/// The requests in progress on one connection.
 #[derive(Debug, Default)]
 struct Load {
     requests: AtomicUsize,
@@ -118,7 +119,7 @@ impl Load {
     }
 }
 
-/// One question's share; given back when it has been answered.
+/// One request's share of the limits, released once it is answered.
 struct Share {
     load: Arc<Load>,
     bytes: usize,

@@ -1,8 +1,8 @@
-//! The cluster's own CA: a key that every node derives for itself, and the certificates that nodes make with it.
+//! The cluster's own CA: a key that every node derives independently, and the node certificates signed with it.
 //!
-//! The seed comes from the master key and the cluster's name, so no node needs to ask another, or a database,
-//! to join; and one seed always gives one CA, byte for byte (Ed25519 signs without chance). A certificate is
-//! made at each start and again at half its life; its key never touches a disk.
+//! The seed is derived from the master key and the cluster's name, so a node needs neither a peer nor a database to
+//! join. One seed always yields the same CA, byte for byte, because Ed25519 signatures are deterministic. A certificate
+//! is issued at each start and renewed at half its lifetime; its key is never written to disk.
 
 use std::time::Duration;
 
@@ -15,11 +15,11 @@ use zeroize::Zeroizing;
 
 use super::{CaSeed, identity::NodeUri};
 
-/// How long a node's certificate is good.
+/// The validity period of a node's certificate.
 pub(crate) const LIFE: Duration = Duration::from_hours(14 * 24);
-/// How long before its making it is good already: clocks differ.
+/// The time by which a certificate is backdated, to allow for clock skew.
 const BACKDATED: Duration = Duration::from_hours(24);
-/// What an Ed25519 private key of 32 bytes is wrapped in (RFC 8410 section 7).
+/// The PKCS #8 prefix of a 32-byte Ed25519 private key (RFC 8410 section 7).
 const PKCS8_ED25519: [u8; 16] =
     [0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20];
 
@@ -29,17 +29,17 @@ pub(crate) struct Credentials {
     pub(crate) key: PrivateKeyDer<'static>,
 }
 
-/// A CA made of a seed.
+/// A CA derived from a seed.
 pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     certificate: CertificateDer<'static>,
 }
 
 impl Authority {
-    /// The CA of a seed and a cluster.
+    /// Derives the CA for a seed and a cluster.
     ///
     /// # Errors
-    /// When the name cannot stand in a certificate.
+    /// If the name is not valid in a certificate.
     pub(crate) fn new(cluster: &str, seed: &CaSeed) -> Result<Self, rcgen::Error> {
         let mut pkcs8 = Zeroizing::new(PKCS8_ED25519.to_vec());
         pkcs8.extend_from_slice(&seed.0);
@@ -53,15 +53,15 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(params, key), certificate })
     }
 
-    /// The CA's own certificate, to be trusted.
+    /// Returns the CA certificate, which is the trust anchor.
     pub(crate) fn certificate(&self) -> &CertificateDer<'static> {
         &self.certificate
     }
 
-    /// Makes a node's certificate, good from a day before `now`, Unix seconds, until `life` after it.
+    /// Issues a node certificate that is valid from a day before `now`, in Unix seconds, until `life` after it.
     ///
     /// # Errors
-    /// When the name cannot stand in a certificate.
+    /// If the name is not valid in a certificate.
     pub(crate) fn issue(&self, uri: &NodeUri, now: u64, life: Duration) -> Result<Credentials, rcgen::Error> {
         let key = KeyPair::generate()?;
         let now = date_time_ymd(1970, 1, 1) + Duration::from_secs(now);

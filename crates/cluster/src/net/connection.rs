@@ -1,7 +1,7 @@
-//! The asking side of a connection: many questions in flight, each with a number and a deadline.
+//! The client side of a connection: many requests in flight, each with a number and a deadline.
 //!
-//! Two tasks, one that writes and one that reads. Whatever ends one ends the connection: everybody who waits is
-//! told, and nobody is answered late. A peer that has been silent for too long, pings notwithstanding, is gone.
+//! One task writes and one reads. If either ends, the connection ends: every waiter is notified and no response is
+//! delivered late. A peer that stays silent for too long despite pings counts as gone.
 
 use std::{
     collections::BTreeMap,
@@ -26,26 +26,26 @@ use super::{
     wire::Hello,
 };
 
-/// How long a connection may be silent, and how often each side speaks, by the time after which it is lost.
+/// The idle timeout and ping interval of a connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Patience {
-    /// Silence that ends a connection.
+    /// The time without traffic that ends a connection.
     pub(crate) silence: Duration,
-    /// How often the asking side pings.
+    /// The interval between the client's pings.
     pub(crate) ping: Duration,
 }
 
 impl Patience {
-    /// So that a half-open connection is found within `lost`.
+    /// Chooses values that detect a half-open connection within `lost`.
     pub(crate) fn new(lost: Duration) -> Self {
         Self { silence: lost * 3 / 4, ping: lost / 5 }
     }
 }
 
-/// The asking side of a connection.
+/// The client side of a connection.
 #[derive(Debug)]
 pub(crate) struct Connection {
-    /// Who is at the other end.
+    /// The peer's handshake message.
     pub(crate) peer: Hello,
     outbox: Outbox,
     waiting: Arc<Waiting>,
@@ -61,7 +61,7 @@ impl Drop for Connection {
 }
 
 impl Connection {
-    /// Over a stream on which both sides have said who they are.
+    /// Wraps a stream on which the handshake is complete.
     pub(crate) fn new<S>(stream: S, peer: Hello, patience: Patience) -> Self
     where
         S: AsyncRead + AsyncWrite + Send + 'static,
@@ -83,7 +83,7 @@ impl Connection {
             let guard = Closing { waiting: Arc::clone(&waiting), close };
             tokio::spawn(async move {
                 let ended = queue.write_to(to, Some(patience.ping)).await;
-                tracing::debug!(error = ?ended.err(), "a connection cannot be written to");
+                tracing::debug!(error = ?ended.err(), "failed to write to a connection");
                 drop(guard);
             })
         };
@@ -91,7 +91,7 @@ impl Connection {
         Self { peer, outbox, waiting, next: AtomicU64::new(1), closed, tasks }
     }
 
-    /// Asks. The question is queued when this returns; what it returns waits for the answer.
+    /// Sends a request. It is queued when this returns, and the returned future waits for the response.
     pub(crate) fn call(
         self: &Arc<Self>,
         payload: Vec<u8>,
@@ -116,14 +116,14 @@ impl Connection {
         if self.outbox.put(Frame { kind: Kind::Request, number, payload }) {
             Ok(answer)
         } else {
-            Err(CallError::Unreachable("too much is waiting to be sent".to_owned()))
+            Err(CallError::Unreachable("the send queue is full".to_owned()))
         }
     }
 
     /// Waits until the connection has ended.
     pub(crate) async fn closed(&self) {
         let mut closed = self.closed.clone();
-        // A sender that has gone has closed.
+        // A dropped sender counts as closed.
         drop(closed.wait_for(|closed| *closed).await);
     }
 
@@ -149,13 +149,13 @@ async fn receive<S: AsyncRead + AsyncWrite>(
             Kind::Response => waiting.answer(frame.number, frame.payload),
             Kind::Pong => {}
             Kind::Hello | Kind::Request | Kind::Ping => {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "not an answer"));
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "expected a response frame"));
             }
         }
     }
 }
 
-/// Who waits for which answer; `None` once nobody can be answered any more.
+/// The waiters by request number; `None` once the connection is closed.
 #[derive(Debug)]
 struct Waiting(Mutex<Option<BTreeMap<u64, oneshot::Sender<Vec<u8>>>>>);
 
@@ -182,7 +182,7 @@ impl Waiting {
 
     fn answer(&self, number: u64, payload: Vec<u8>) {
         let sender = self.with(|waiting| waiting.as_mut().and_then(|waiting| waiting.remove(&number)));
-        // Whoever asked may have stopped waiting.
+        // The caller may have stopped waiting.
         drop(sender.map(|sender| sender.send(payload)));
     }
 
@@ -191,7 +191,7 @@ impl Waiting {
     }
 }
 
-/// Forgets a question that nobody waits for any more.
+/// Unregisters a request when its caller stops waiting.
 struct Slot {
     waiting: Arc<Waiting>,
     number: u64,
@@ -203,7 +203,7 @@ impl Drop for Slot {
     }
 }
 
-/// Closes the connection, however the task ends that holds this.
+/// Closes the connection when the task that holds it ends for any reason.
 struct Closing {
     waiting: Arc<Waiting>,
     close: Arc<watch::Sender<bool>>,

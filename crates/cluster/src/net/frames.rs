@@ -1,7 +1,7 @@
 //! Frames on a connection: `length (4) · kind (1) · number (8) · payload`, big-endian.
 //!
-//! TLS has checked every byte; what is left to guard is memory. A length beyond the limit ends the connection,
-//! and no more is set aside than has arrived.
+//! TLS protects integrity, so only memory needs guarding. A length above the limit ends the connection, and no more is
+//! allocated than has arrived.
 
 use std::{io, time::Duration};
 
@@ -12,23 +12,23 @@ use tokio::{
 
 /// The largest payload of a frame.
 pub(crate) const MAX: usize = 8 << 20;
-/// The largest payload before both sides know each other.
+/// The largest payload before the handshake is complete.
 pub(crate) const MAX_HELLO: usize = 4 << 10;
 
 const HEAD: usize = 13;
 
-/// What a frame is.
+/// The type of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// The first frame of each side.
     Hello,
-    /// A question, numbered by its sender.
+    /// A request, numbered by its sender.
     Request,
-    /// The answer to the question of that number.
+    /// The response to the request with that number.
     Response,
-    /// Is anybody there?
+    /// A liveness check.
     Ping,
-    /// Yes.
+    /// The response to a ping.
     Pong,
 }
 
@@ -45,12 +45,12 @@ pub(crate) struct Frame {
 }
 
 impl Frame {
-    /// A frame without a payload.
+    /// Creates a frame without a payload.
     pub(crate) fn bare(kind: Kind) -> Self {
         Self { kind, number: 0, payload: Vec::new() }
     }
 
-    /// Bytes on the wire.
+    /// Returns its size on the wire in bytes.
     pub(crate) fn size(&self) -> usize {
         HEAD + self.payload.len()
     }
@@ -70,7 +70,7 @@ pub(crate) async fn write<W: AsyncWrite + Unpin>(to: &mut W, frame: &Frame, max:
     to.write_all(&frame.payload).await
 }
 
-/// Reads a frame of at most `max` bytes of payload; not cancel-safe. A silence of `patience` is an end.
+/// Reads a frame with at most `max` bytes of payload; not cancel-safe. Fails if nothing arrives for `idle_limit`.
 pub(crate) async fn read<R: AsyncRead + Unpin>(
     from: &mut R,
     max: usize,

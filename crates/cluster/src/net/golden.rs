@@ -1,4 +1,4 @@
-//! The bytes of every message, as they always were: a node of the previous release must understand them.
+//! Golden bytes of every message, which a node of the previous release must understand.
 
 use super::wire::{
     Append, AppendResult, Appended, Ballot, Chunk, ClusterVersion, Greeting, Hello, Proposed, Received,

@@ -1,4 +1,4 @@
-//! The first words on a connection: TLS, then who is who, then whether the two may talk.
+//! The connection handshake: TLS, then mutual identification, then admission.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::versions;
 
-/// Connects to a peer; the stream is ready for questions when this returns.
+/// Connects to a peer. The stream is ready for requests when this returns.
 pub(crate) async fn connect(
     identity: &Identity,
     serve: &dyn Serve,
@@ -43,7 +43,7 @@ pub(crate) async fn connect(
     Ok((stream, hello))
 }
 
-/// Learns who listens somewhere, whether or not it would talk to this node.
+/// Identifies the node at an address, whether or not it admits this node.
 pub(crate) async fn probe(
     identity: &Identity,
     serve: &dyn Serve,
@@ -58,7 +58,7 @@ pub(crate) async fn probe(
     }
 }
 
-/// Says hello, and hears who answers and whether he would talk to this node.
+/// Sends the greeting and returns the peer's identity and whether it admits this node.
 pub(crate) async fn greet(
     identity: &Identity,
     hello: &(dyn Fn() -> Hello + Send + Sync),
@@ -80,11 +80,11 @@ pub(crate) async fn greet(
     };
     match certified {
         Some(node) if node.name == hello.name => Ok((stream, hello, refusal)),
-        _ => Err(io::Error::other("the peer's certificate is another's")),
+        _ => Err(io::Error::other("the peer's certificate belongs to another node")),
     }
 }
 
-/// Takes a connection in; `None` where the peer was told that it may not talk.
+/// Accepts a connection; `None` if the peer was rejected.
 pub(crate) async fn accept(
     identity: &Identity,
     serve: &dyn Serve,
@@ -104,7 +104,7 @@ pub(crate) async fn accept(
             Ok(Some((stream, hello)))
         }
         Some(refusal) => {
-            // Names in DNS lead to everybody, this node included.
+            // DNS names resolve to all nodes, including this one.
             if (hello.incarnation, hello.boot) != (own.incarnation, own.boot) {
                 tracing::info!(peer = %hello.name, %refusal, "a node was refused");
             }
@@ -130,7 +130,7 @@ fn refusal_of(
     check(hello, own).err()
 }
 
-/// What does not depend on the state of either side.
+/// Runs the checks that do not depend on the state of either side.
 fn check(hello: &Hello, own: &Hello) -> Result<(), Refusal> {
     if hello.cluster != own.cluster {
         return Err(Refusal::Stranger(format!("this is cluster {}", own.cluster)));
@@ -160,7 +160,7 @@ where
     wire::decode_greeting(&frame.payload)
 }
 
-/// Shared by whoever makes connections.
+/// The shared configuration for outgoing connections.
 #[derive(Clone, Debug)]
 pub(crate) struct Dialler {
     pub(crate) identity: Arc<Identity>,
@@ -171,7 +171,8 @@ pub(crate) struct Dialler {
 impl Dialler {
     /// See [`connect`].
     ///
-    /// A peer that does not answer, or is another by now, is tried where it was found since.
+    /// A peer that is unreachable or has been replaced by another node is retried at the address where discovery last
+    /// found it.
     pub(crate) async fn connect(&self, to: &Target) -> Result<(TlsStream<TcpStream>, Hello), CallError> {
         let first = connect(&self.identity, &*self.serve, to, self.limit).await;
         let moved = || to.id.and_then(|id| self.serve.place(id)).filter(|addr| *addr != to.addr);

@@ -1,4 +1,4 @@
-//! Who a certificate says a node is: `keyraft://<cluster>/node/<name>`.
+//! The node identity in a certificate: `keyraft://<cluster>/node/<name>`.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ pub(crate) struct NodeUri {
 }
 
 impl NodeUri {
-    /// A node of a cluster; `None` where a name holds anything but letters, digits, `.`, `_` and `-`.
+    /// Creates the URI of a cluster's node; `None` if a name contains anything but letters, digits, `.`, `_` and `-`.
     pub(crate) fn new(cluster: &str, name: &str) -> Option<Self> {
         let is_plain = |text: &str| {
             let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
@@ -20,7 +20,7 @@ impl NodeUri {
             .then(|| Self { cluster: cluster.to_owned(), name: name.to_owned() })
     }
 
-    /// Reads a URI name; `None` where it is of another kind.
+    /// Parses a URI name; `None` if it has another form.
     pub(crate) fn parse(uri: &str) -> Option<Self> {
         let (cluster, name) = uri.strip_prefix("keyraft://")?.split_once("/node/")?;
         Self::new(cluster, name)

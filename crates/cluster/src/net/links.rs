@@ -1,4 +1,4 @@
-//! Connections that are made before they are needed, and made again when they break.
+//! Persistent connections, established in advance and re-established when they break.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -17,9 +17,9 @@ use super::{
     handshake::Dialler,
 };
 
-/// The first pause after a dial that failed; it doubles.
+/// The initial backoff after a failed dial, which then doubles.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
-/// The longest pause.
+/// The maximum backoff.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// One lane to one peer.
@@ -27,7 +27,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct Link {
     state: watch::Receiver<State>,
     hurry: Arc<Notify>,
-    /// Since when there is no connection.
+    /// The time since which there has been no connection.
     down: Arc<Mutex<Option<Instant>>>,
     task: AbortHandle,
 }
@@ -46,7 +46,7 @@ impl Drop for Link {
 }
 
 impl Link {
-    /// Begins to dial.
+    /// Starts dialling.
     pub(crate) fn new(dialler: Dialler, to: Target, patience: Patience) -> Self {
         let (publish, state) = watch::channel(State::Dialling);
         let hurry = Arc::<Notify>::default();
@@ -55,7 +55,7 @@ impl Link {
         Self { state, hurry, down, task: tokio::spawn(task).abort_handle() }
     }
 
-    /// The connection, if it is there now.
+    /// Returns the connection if it is established.
     pub(crate) fn up(&self) -> Option<Arc<Connection>> {
         match &*self.state.borrow() {
             State::Up(connection) if !connection.is_closed() => Some(Arc::clone(connection)),
@@ -63,19 +63,19 @@ impl Link {
         }
     }
 
-    /// For how long there has been no connection; `None` where there is one.
+    /// Returns the time without a connection; `None` if there is one.
     pub(crate) fn silence(&self) -> Option<Duration> {
         let down = *self.down.lock().unwrap_or_else(PoisonError::into_inner);
         down.map(|since| since.elapsed())
     }
 
-    /// Waits for the dial that is under way, or for one begun now.
+    /// Waits for the dial in progress, or starts one.
     pub(crate) fn wait(
         &self,
         until: Instant,
     ) -> impl Future<Output = Result<Arc<Connection>, CallError>> + Send + 'static + use<> {
         let mut state = self.state.clone();
-        // A failure of the past says nothing about a dial begun now.
+        // Ignore earlier failures, which do not apply to a new dial.
         state.mark_unchanged();
         if matches!(&*state.borrow(), State::Down(_)) {
             self.hurry.notify_one();
@@ -84,7 +84,7 @@ impl Link {
             let settled = async {
                 loop {
                     if state.changed().await.is_err() {
-                        return Err(CallError::Unreachable("the peer is no member any more".to_owned()));
+                        return Err(CallError::Unreachable("the peer is no longer a member".to_owned()));
                     }
                     match &*state.borrow_and_update() {
                         State::Dialling => {}
@@ -126,7 +126,7 @@ async fn keep(
         };
         tracing::debug!(peer = %to.addr, %error, "a peer cannot be reached");
         publish.send_replace(State::Down(error));
-        // Whoever needs the peer may cut the pause short, but not to nothing.
+        // A caller that needs the peer may shorten the backoff, but not below the minimum.
         tokio::time::sleep(PAUSE_MIN).await;
         drop(tokio::time::timeout(pause, hurry.notified()).await);
         pause = (pause * 2).min(PAUSE_MAX);

@@ -1,4 +1,4 @@
-//! Takes connections in. A stranger costs a handshake that is bounded in number, time and bytes.
+//! Accepts connections. An unauthenticated caller costs only a handshake, bounded in concurrency, time and bytes.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,18 +10,18 @@ use tokio::{
 
 use super::{Serve, answering, connection::Patience, handshake, tls::Identity};
 
-/// Handshakes at the same time; beyond that, who comes is turned away.
+/// The maximum number of concurrent handshakes. Further connections are rejected.
 const MAX_HANDSHAKES: usize = 64;
-/// Connections at the same time: far more than a group of five needs.
+/// The maximum number of concurrent connections, far more than a group of five needs.
 const MAX_CONNECTIONS: usize = 512;
 
-/// What the listener serves with.
+/// The dependencies and limits of the listener.
 #[derive(Clone, Debug)]
 pub(crate) struct Reception {
     pub(crate) identity: Arc<Identity>,
     pub(crate) serve: Arc<dyn Serve>,
     pub(crate) patience: Patience,
-    /// How long a handshake may take.
+    /// The handshake timeout.
     pub(crate) limit: Duration,
 }
 
@@ -47,7 +47,7 @@ pub(crate) async fn listen(listener: TcpListener, reception: Reception) {
                 }
                 Err(error) => {
                     // Too many open files, most likely: give others time to close some.
-                    tracing::warn!(%error, "a connection was not accepted");
+                    tracing::warn!(%error, "failed to accept a connection");
                     tokio::time::sleep(Duration::from_millis(50)).await;
                 }
             },

@@ -1,9 +1,9 @@
-//! How nodes talk: framed TCP under TLS 1.3, both sides named by certificates.
+//! Peer communication: framed TCP over mutual TLS 1.3.
 //!
-//! A [`Net`] carries a [`wire::Request`] to a peer and brings its [`wire::Response`]. Each pair of nodes has
-//! two connections, one for Raft and one for bulk, so that a snapshot never delays a heartbeat. Both are made
-//! before they are needed. What arrives goes to one [`Serve`]. Nothing here knows what a request means, and
-//! whoever cannot prove that it is of this cluster gets no further than the handshake.
+//! A [`Net`] carries a [`wire::Request`] to a peer and returns its [`wire::Response`]. Each pair of nodes has two
+//! connections, one for Raft and one for bulk data, so that a snapshot never delays a heartbeat. Both are established
+//! in advance. Incoming requests go to one [`Serve`]. This module does not interpret requests, and a peer that cannot
+//! prove that it belongs to this cluster gets no further than the handshake.
 
 mod answering;
 mod authority;
@@ -37,10 +37,10 @@ use self::wire::{Hello, Refusal, Request, Response};
 pub(crate) use self::{tcp::Tcp, tls::Identity};
 use crate::Member;
 
-/// What carries bytes between nodes: TLS over TCP, or, in tests, a simulation.
+/// The transport between nodes: TLS over TCP, or a simulation in tests.
 pub(crate) trait Transport: fmt::Debug + Send + Sync + 'static {
-    /// Sends an encoded request and brings the encoded answer. It is sent, or queued behind what was sent
-    /// before on that lane, by the time this returns; the future only waits.
+    /// Sends an encoded request and returns the encoded response. The request is sent, or queued in order on its lane,
+    /// by the time this returns; the future only waits.
     fn call(
         &self,
         to: &Target,
@@ -49,10 +49,10 @@ pub(crate) trait Transport: fmt::Debug + Send + Sync + 'static {
         deadline: Duration,
     ) -> BoxFuture<'static, Result<Vec<u8>, CallError>>;
 
-    /// For how long there has been no connection to a peer that is kept.
+    /// Returns the time without a connection to a peer that has a persistent one.
     fn silence(&self, to: &Target) -> Option<Duration>;
 
-    /// Makes a connection only to learn who is there.
+    /// Connects only to identify the node at an address.
     fn dial(&self, addr: String) -> BoxFuture<'static, Result<Hello, CallError>>;
 
     /// Keeps connections to these peers, and to no others.
@@ -62,39 +62,39 @@ pub(crate) trait Transport: fmt::Debug + Send + Sync + 'static {
     fn close(&self);
 }
 
-/// What answers peers. One per node, in `engine`.
+/// The handler of peer requests. Each node has one, in `engine`.
 pub(crate) trait Serve: fmt::Debug + Send + Sync + 'static {
-    /// What this node says of itself at each handshake.
+    /// Returns this node's handshake message.
     fn hello(&self) -> Hello;
 
-    /// Whether a peer that said this of itself may talk to this node. Asked on both sides of a connection.
+    /// Checks whether the peer that sent this handshake message may connect. Called on both sides of a connection.
     ///
     /// # Errors
-    /// Why it may not.
+    /// The reason for the rejection.
     fn admit(&self, peer: &Hello) -> Result<(), Refusal>;
 
-    /// Where a peer was found that does not answer where it was last known to be.
+    /// Returns the address at which discovery found a peer that is unreachable at its recorded address.
     fn place(&self, id: u64) -> Option<String>;
 
-    /// Answers a request. Requests of one connection are begun in the order they were sent: what must keep
-    /// that order is done before this returns or at the future's first poll.
+    /// Handles a request. Requests of one connection are started in the order they were sent, so order-dependent work
+    /// must be done before this returns or in the future's first poll.
     fn serve(&self, from: &Hello, request: Request) -> BoxFuture<'static, Response>;
 }
 
-/// The way to the other nodes; clones share it.
+/// The client for calls to other nodes; clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Net(Arc<dyn Transport>);
 
 impl Net {
-    /// Over that transport.
+    /// Wraps a transport.
     pub(crate) fn new(transport: Arc<dyn Transport>) -> Self {
         Self(transport)
     }
 
-    /// Asks a peer. The request is on its way, in order, when this returns.
+    /// Calls a peer. The request is queued in order when this returns.
     ///
     /// # Errors
-    /// When no answer came until the deadline, or the peer refused; see [`CallError`].
+    /// If no response arrives by the deadline, or the peer rejects the request; see [`CallError`].
     pub(crate) fn call(
         &self,
         to: &Target,
@@ -113,15 +113,15 @@ impl Net {
         }
     }
 
-    /// For how long a peer could not be asked anything; `None` where it can.
+    /// Returns the time for which a peer has been unreachable; `None` if it is reachable.
     pub(crate) fn silence(&self, to: &Target) -> Option<Duration> {
         self.0.silence(to)
     }
 
-    /// Learns who listens at an address; a handshake and no more.
+    /// Identifies the node at an address with a handshake only.
     ///
     /// # Errors
-    /// When nobody answers, or whoever does is of another cluster.
+    /// If no node responds, or it belongs to another cluster.
     pub(crate) async fn dial(&self, addr: &str) -> Result<Hello, CallError> {
         self.0.dial(addr.to_owned()).await
     }

@@ -1,4 +1,4 @@
-//! What waits to be written on a connection: in order, and bounded in bytes.
+//! The send queue of a connection: ordered, and bounded in bytes.
 
 use std::{
     io,
@@ -22,7 +22,7 @@ const MAX_QUEUED: usize = 64 << 20;
 /// Bytes gathered before they are handed to TLS.
 const BUFFER: usize = 64 << 10;
 
-/// Where frames are put; clones share it.
+/// The sending end of the queue; clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Outbox {
     frames: mpsc::UnboundedSender<Frame>,
@@ -37,14 +37,14 @@ pub(crate) struct Queue {
 }
 
 impl Outbox {
-    /// An outbox and its queue.
+    /// Creates an outbox and its queue.
     pub(crate) fn new() -> (Self, Queue) {
         let (sender, receiver) = mpsc::unbounded_channel();
         let queued = Arc::<AtomicUsize>::default();
         (Self { frames: sender, queued: Arc::clone(&queued) }, Queue { frames: receiver, queued })
     }
 
-    /// Puts a frame at the end of the queue, unless too much waits there or the connection has gone.
+    /// Appends a frame, unless the queue is full or the connection is closed.
     pub(crate) fn put(&self, frame: Frame) -> bool {
         let size = frame.size();
         if self.queued.fetch_add(size, Ordering::Relaxed) > MAX_QUEUED || self.frames.send(frame).is_err() {
@@ -56,8 +56,7 @@ impl Outbox {
 }
 
 impl Queue {
-    /// Writes until the last outbox has gone or the connection fails. With `ping`, says so often that this side
-    /// is there.
+    /// Writes until the last outbox is dropped or the connection fails. With `ping`, sends pings at that interval.
     pub(crate) async fn write_to<W: AsyncWrite + Unpin>(
         mut self,
         to: W,

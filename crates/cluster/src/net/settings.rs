@@ -1,4 +1,4 @@
-//! What a node must be told to take part in a group.
+//! The network settings of a group member.
 
 use std::{collections::BTreeMap, fmt, net::SocketAddr, path::PathBuf};
 
@@ -6,63 +6,63 @@ use zeroize::{Zeroize, ZeroizeOnDrop};
 
 use crate::{Founding, Member};
 
-/// A node's place in a group of several.
+/// The network settings of a node in a multi-node group.
 #[derive(Clone, Debug)]
 pub struct NetworkSettings {
     /// The cluster's name; nodes of another one are refused.
     pub cluster: String,
     /// This node's name, unique in the cluster.
     pub name: String,
-    /// Where to listen for peers.
+    /// The address to listen on for peers.
     pub listen: SocketAddr,
-    /// Where peers reach this node, `host:port`.
+    /// The address at which peers reach this node, `host:port`.
     pub advertise: String,
-    /// How nodes prove who they are.
+    /// The source of the certificates that authenticate nodes.
     pub tls: Tls,
-    /// How the group comes about.
+    /// The method by which the group is formed.
     pub formation: Formation,
 }
 
-/// How a group comes about.
+/// The method by which a group is formed.
 #[derive(Clone, Debug)]
 pub enum Formation {
-    /// Exactly these members by their ids, this node among them: for measurements and tests, which form the
-    /// same group on every node. An empty disk may not come back under its id.
+    /// Exactly these members by ID, including this node. For benchmarks and tests, which form the same group on every
+    /// node. A node with an empty disk must not return under its ID.
     Fixed {
         /// This node's id.
         id: u64,
         /// All members.
         members: BTreeMap<u64, Member>,
     },
-    /// By the nodes themselves: they find each other, and the database's row decides who begins.
+    /// The nodes discover each other, and the cluster's database row determines the founders.
     Founded(Founding),
 }
 
-/// How nodes prove who they are.
+/// The source of the certificates that authenticate nodes.
 #[derive(Clone, Debug)]
 pub enum Tls {
-    /// By certificates that each node makes for itself, signed with a key that only the cluster's nodes can
-    /// derive. The first seed signs, all are trusted: so a master key is replaced while the cluster runs.
+    /// Each node issues its own certificate with a CA key that only the cluster's nodes can derive. The first seed
+    /// signs and all are trusted, so the master key can be rotated without downtime.
     Derived(Vec<CaSeed>),
-    /// By files in PEM, re-read when they change: the CAs to trust, this node's certificate chain with the URI
-    /// name `keyraft://<cluster>/node/<name>`, and its key.
+    /// PEM files, re-read when they change: the CAs to trust, this node's certificate chain with the URI name
+    /// `keyraft://<cluster>/node/<name>`, and its key.
     Files {
         /// The CAs to trust.
         ca: PathBuf,
-        /// This node's certificate, and what leads from it to a CA.
+        /// This node's certificate chain.
         cert: PathBuf,
         /// Its private key.
         key: PathBuf,
     },
 }
 
-/// Secret bytes that the cluster's CA key is made of: the master key's, bound to the cluster's name by whoever
-/// derives them.
+/// The secret seed of the cluster's CA key. The caller derives it from the master key and binds it to the cluster's
+/// name.
 #[derive(Clone, Zeroize, ZeroizeOnDrop)]
 pub struct CaSeed(pub(crate) [u8; 32]);
 
 impl CaSeed {
-    /// From derived bytes; never a master key itself.
+    /// Wraps derived bytes, which must never be the master key itself.
     pub fn new(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }

@@ -20,10 +20,11 @@ use super::{
 };
 use crate::{Member, Timing};
 
-/// How much longer than connecting a stranger's handshake may take: he has no reason to be slower than us.
+/// The timeout of an incoming handshake as a multiple of the connect timeout. A legitimate peer has no reason to be
+/// slower than this node.
 const HANDSHAKES: u32 = 4;
 
-/// Kept connections by the peer's id; with each, where it goes.
+/// Persistent connections by peer ID and lane, each with its target.
 type Links = BTreeMap<(u64, Lane), (Target, Arc<Link>)>;
 
 /// Connections to all members, and the listener.
@@ -42,7 +43,7 @@ impl Drop for Tcp {
 }
 
 impl Tcp {
-    /// Listens, and dials whom [`Transport::keep`] names.
+    /// Starts the listener, and dials the peers passed to [`Transport::keep`].
     pub(crate) fn start(
         listener: TcpListener,
         identity: Arc<Identity>,
@@ -65,7 +66,7 @@ impl Tcp {
         self.links.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A connection for one question, to a peer that is not kept.
+    /// Sends one request over a temporary connection to a peer without a persistent one.
     async fn ask_once(
         dialler: Dialler,
         patience: Patience,
@@ -88,7 +89,7 @@ impl Transport for Tcp {
         deadline: Duration,
     ) -> BoxFuture<'static, Result<Vec<u8>, CallError>> {
         let until = Instant::now() + deadline;
-        // By id alone: a member may be kept at another address than the one it was recorded with.
+        // Match by ID only: a member may be connected at an address other than its recorded one.
         let link = to.id.and_then(|id| self.links().get(&(id, lane)).map(|(_, link)| Arc::clone(link)));
         let Some(link) = link else {
             return Self::ask_once(self.dialler.clone(), self.patience, to.clone(), request, until).boxed();
@@ -136,14 +137,14 @@ impl Transport for Tcp {
     }
 }
 
-/// Renews certificates; what is open stays open, what is opened next uses them.
+/// Renews certificates periodically. Open connections stay open, and new ones use the new certificates.
 async fn renew(identity: Arc<Identity>) {
     loop {
         tokio::time::sleep(identity.renewal()).await;
         let renewing = Arc::clone(&identity);
         match tokio::task::spawn_blocking(move || renewing.renew()).await {
             Ok(Ok(())) => tracing::debug!("the cluster's certificates were renewed"),
-            Ok(Err(error)) => tracing::error!(%error, "the cluster's certificates were not renewed"),
+            Ok(Err(error)) => tracing::error!(%error, "failed to renew the cluster's certificates"),
             Err(error) => tracing::error!(%error, "renewing certificates panicked"),
         }
     }

@@ -1,4 +1,4 @@
-//! Two ends of a connection over loopback; strangers and their certificates; bytes that mean nothing.
+//! Tests connections over loopback, invalid certificates and malformed bytes.
 
 use std::{
     collections::BTreeMap,
@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{Discovery, Founding, Member, Neighbour, Timing, look_around, versions};
 
-/// Answers `ReadIndex` with 42 and `Members` with what was asked; never answers `Entities`.
+/// Responds to `ReadIndex` with 42, echoes `Members`, and never responds to `PeerQuery`.
 #[derive(Debug)]
 struct Echo(Hello);
 
@@ -109,7 +109,7 @@ impl End {
     }
 }
 
-/// What an operator at `name` sees at that address.
+/// Probes an address as an operator on the node `name` would.
 async fn look(name: &str, seed: u8, address: &str) -> Result<Neighbour, String> {
     let discovery = Discovery::Static(vec![address.to_owned()]);
     let founding = Founding {
@@ -117,7 +117,7 @@ async fn look(name: &str, seed: u8, address: &str) -> Result<Neighbour, String> 
         discovery,
         registry: None,
         replicas_file: None,
-        patience: crate::Patience::default(),
+        timeouts: crate::MemberTimeouts::default(),
         operators: crate::Operators::default(),
     };
     let formation = Formation::Founded(founding);
@@ -199,7 +199,7 @@ async fn another_ca_another_cluster_and_another_name_are_refused() {
 
 const SECOND: Duration = Duration::from_secs(2);
 
-/// Certificate, key and CA as files, made as if it had been `now`.
+/// Writes a certificate, key and CA as files, issued at `now`.
 fn files(dir: &Path, seed: u8, name: &str, now: u64) -> Tls {
     let authority = Authority::new("blue", &CaSeed::new([seed; 32])).unwrap();
     let uri = NodeUri::new("blue", name).unwrap();
@@ -304,7 +304,7 @@ async fn a_client_without_a_certificate_learns_nothing() {
     assert!(heard.is_empty(), "{heard:?}");
 }
 
-/// No certificate, whoever asks.
+/// A resolver that never provides a client certificate.
 #[derive(Debug)]
 struct NoCertificate;
 
@@ -331,7 +331,7 @@ async fn whatever_bytes_a_stranger_sends_he_is_cut_off_and_members_are_served() 
     for round in 0..60_usize {
         let mut bytes: Vec<u8> = (0..round * 700).map(|_| next()).collect();
         if round % 3 == 0 {
-            // Looks like TLS to begin with, and promises more than comes.
+            // Starts like TLS, and declares more bytes than are sent.
             bytes.splice(0..0, [0x16, 0x03, 0x01, 0x3f, 0xff]);
         }
         let addr = bob.addr.clone();
@@ -376,10 +376,10 @@ async fn a_member_that_sends_more_than_a_frame_may_hold_is_cut_off() {
 
 #[tokio::test]
 async fn a_half_open_connection_is_found_before_it_is_lost() {
-    // Found a tenth before it is lost: that must be more than a busy machine may be late.
+    // Detection comes a tenth before the timeout; that margin must exceed the delays on a busy machine.
     let lost = Duration::from_secs(4);
     let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
-    // Takes the connection, says who it is, and is never heard again: as if its machine had gone.
+    // Accepts the connection, completes the handshake and then stays silent, as if its machine had failed.
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap().to_string();
     let (identity, serve) = (Arc::clone(&bob.identity), Arc::clone(&bob.serve));

@@ -1,8 +1,8 @@
-//! TLS 1.3 both ways, with the cluster's own idea of who is let in.
+//! Mutual TLS 1.3 with the cluster's own certificate verification.
 //!
-//! A peer's certificate must lead to a CA of the cluster, be good now, and carry a URI name of this cluster;
-//! DNS names play no part, addresses change too often. What is used for the next handshake can be replaced at
-//! any moment: certificates made here at half their life, files when they change.
+//! A peer's certificate must chain to a CA of the cluster, be currently valid, and carry a URI name of this cluster.
+//! DNS names are ignored, because addresses change too often. The configuration for new handshakes can be replaced at
+//! any time: derived certificates at half their lifetime, and files when they change.
 
 use std::{
     sync::{Arc, PoisonError, RwLock},
@@ -33,7 +33,7 @@ use super::{
 };
 use crate::time::wall_us;
 
-/// What the two sides agree to speak.
+/// The ALPN protocol identifier.
 const ALPN: &[u8] = b"keyraft-cluster";
 
 /// Both sides' configuration; replaced as a whole.
@@ -43,7 +43,7 @@ pub(crate) struct Configs {
     pub(crate) server: Arc<ServerConfig>,
 }
 
-/// Where the certificates come from, and what is made of them at present.
+/// The source of the certificates, and the current TLS configurations.
 pub(crate) struct Identity {
     uri: NodeUri,
     source: Source,
@@ -53,7 +53,7 @@ pub(crate) struct Identity {
 
 impl std::fmt::Debug for Identity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Identity").field("uri", &self.uri).finish_non_exhaustive()
+        f.debug_struct("TlsIdentity").field("uri", &self.uri).finish_non_exhaustive()
     }
 }
 
@@ -63,15 +63,15 @@ enum Source {
 }
 
 impl Identity {
-    /// Reads or makes the first certificate. Blocking.
+    /// Reads or issues the first certificate. Blocking.
     ///
     /// # Errors
-    /// What is wrong with names, seeds or files.
+    /// If a name, seed or file is invalid.
     pub(crate) fn new(settings: &NetworkSettings) -> Result<Self, String> {
         Self::with_life(settings, LIFE)
     }
 
-    /// The same, with certificates of another life.
+    /// Like [`Self::new`], with a different certificate lifetime.
     pub(crate) fn with_life(settings: &NetworkSettings, life: Duration) -> Result<Self, String> {
         let uri = NodeUri::new(&settings.cluster, &settings.name)
             .ok_or("the cluster's and the node's name may hold letters, digits, '.', '_' and '-' only")?;
@@ -90,22 +90,22 @@ impl Identity {
         Ok(Self { uri, source, life, current: RwLock::new(configs) })
     }
 
-    /// What the next handshake uses.
+    /// Returns the configurations for the next handshake.
     pub(crate) fn configs(&self) -> Configs {
         self.current.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Makes or reads certificates anew. Blocking.
+    /// Issues or reads the certificates again. Blocking.
     ///
     /// # Errors
-    /// What is wrong; the present ones stay in use.
+    /// If that fails. The current certificates stay in use.
     pub(crate) fn renew(&self) -> Result<(), String> {
         let configs = make(&self.uri, &self.source, self.life)?;
         *self.current.write().unwrap_or_else(PoisonError::into_inner) = configs;
         Ok(())
     }
 
-    /// How often to renew: half of a certificate's life, or often enough to follow files.
+    /// Returns the renewal interval: half a certificate's lifetime, or short enough to notice changed files.
     pub(crate) fn renewal(&self) -> Duration {
         match self.source {
             Source::Derived { .. } => self.life / 2,
@@ -149,7 +149,7 @@ fn make(uri: &NodeUri, source: &Source, life: Duration) -> Result<Configs, Strin
     configs(uri, roots, chain, key).map_err(|error| text(&error))
 }
 
-/// Until when a certificate is good, in Unix seconds.
+/// Returns a certificate's expiry in Unix seconds.
 pub(crate) fn expiry(certificate: &CertificateDer<'_>) -> Option<i64> {
     let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
     Some(certificate.validity().not_after.timestamp())
@@ -179,24 +179,24 @@ fn configs(
         .with_single_cert(chain, key)?;
     client.alpn_protocols = vec![ALPN.to_vec()];
     server.alpn_protocols = vec![ALPN.to_vec()];
-    // A resumed session would not show its certificate again: expiry and rotation would come late.
+    // A resumed session would not present its certificate again, which would delay expiry and rotation.
     client.resumption = Resumption::disabled();
     server.send_tls13_tickets = 0;
     Ok(Configs { client: Arc::new(client), server: Arc::new(server) })
 }
 
-/// The node that a certificate names, not yet verified.
+/// Returns the node that a certificate names, without verifying the certificate.
 pub(crate) fn node_of(certificate: &CertificateDer<'_>) -> Option<NodeUri> {
     let certificate = webpki::EndEntityCert::try_from(certificate).ok()?;
     let mut uris = certificate.valid_uri_names();
-    // Two names would be two identities; ours have one.
+    // Two names would be two identities; node certificates have exactly one.
     match (uris.next(), uris.next()) {
         (Some(uri), None) => NodeUri::parse(uri),
         _ => None,
     }
 }
 
-/// Lets in who has a certificate of this cluster.
+/// Accepts the certificates of this cluster.
 #[derive(Debug)]
 struct Verifier {
     cluster: String,
@@ -231,7 +231,7 @@ impl Verifier {
     }
 }
 
-/// TLS 1.2 is not spoken; rustls asks for its checks all the same.
+/// Returns the error for TLS 1.2, which is unsupported although rustls requires its callbacks.
 fn no_tls12() -> Error {
     Error::General("TLS 1.3 only".to_owned())
 }
@@ -277,7 +277,7 @@ impl ServerCertVerifier for Verifier {
 
 impl ClientCertVerifier for Verifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // Strangers need not learn the cluster's name.
+        // Do not reveal the cluster's name to unauthenticated callers.
         &[]
     }
 

@@ -1,7 +1,7 @@
-//! What nodes say to each other: own types, versioned, none of openraft's.
+//! Peer messages: versioned types of this crate, independent of openraft's.
 //!
-//! A message is the protocol's version and a value in postcard's encoding, as on disk. Enums here only grow at
-//! their end; a change to anything else is a new [`PROTOCOL`]. Golden bytes of each are in this room's tests.
+//! A message is the protocol version followed by a postcard value, as on disk. Enum variants may only be appended; any
+//! other change needs a new [`PROTOCOL`]. This crate's tests hold golden bytes for each message.
 
 use std::{fmt, io};
 
@@ -15,21 +15,21 @@ use crate::{
     versions,
 };
 
-/// The protocol that this build speaks best.
+/// The newest protocol that this build supports.
 pub(crate) const PROTOCOL: u16 = 1;
-/// The oldest that it still speaks.
+/// The oldest protocol that it still supports.
 pub(crate) const PROTOCOL_MIN: u16 = 1;
 
-/// The protocol of greetings; never another, so that who cannot talk to each other can at least say so.
+/// The protocol of greetings. It never changes, so that incompatible nodes can still report that they are.
 const GREETING: u16 = 1;
 
-/// Encodes a message behind the protocol's version: the oldest that this build speaks, which the release before it
-/// speaks as well.
+/// Encodes a message, prefixed with the oldest protocol version that this build supports, which the previous release
+/// supports too.
 pub(crate) fn encode<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
     encode_as(versions::protocols().0, message)
 }
 
-/// Encodes a greeting or the answer to one.
+/// Encodes a greeting or its response.
 pub(crate) fn encode_greeting<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
     encode_as(GREETING, message)
 }
@@ -40,12 +40,12 @@ fn encode_as<T: Serialize>(version: u16, message: &T) -> io::Result<Vec<u8>> {
         .map_err(io::Error::other)
 }
 
-/// Decodes what [`encode`] made.
+/// Decodes the output of [`encode`].
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     decode_as(versions::protocols(), bytes)
 }
 
-/// Decodes what [`encode_greeting`] made.
+/// Decodes the output of [`encode_greeting`].
 pub(crate) fn decode_greeting<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     decode_as((GREETING, GREETING), bytes)
 }
@@ -59,14 +59,14 @@ fn decode_as<T: DeserializeOwned>((oldest, newest): (u16, u16), bytes: &[u8]) ->
     postcard::from_bytes(rest).map_err(|error| damaged(error.to_string()))
 }
 
-/// What a node says of itself when a connection is made.
+/// The handshake message with which a node identifies itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
-    /// Oldest and newest protocol it speaks.
+    /// The oldest and newest protocol that it supports.
     pub(crate) protocol: (u16, u16),
     /// The cluster's name.
     pub(crate) cluster: String,
-    /// The group's epoch; a group that was formed anew has a higher one. 0: not formed.
+    /// The group's epoch, which increases when the group is formed again; 0 if it is not formed.
     pub(crate) epoch: u64,
     /// Its Raft id, once it has one.
     pub(crate) id: Option<u64>,
@@ -74,119 +74,119 @@ pub(crate) struct Hello {
     pub(crate) incarnation: [u8; 16],
     /// Its name.
     pub(crate) name: String,
-    /// Where peers reach it.
+    /// Its advertised address.
     pub(crate) addr: String,
-    /// How often its disk was started.
+    /// Its disk's boot counter.
     pub(crate) boot: u64,
-    /// The build's version, for people.
+    /// The build's version, for display.
     pub(crate) version: String,
     /// Its wall clock, Unix milliseconds.
     pub(crate) clock: i64,
-    /// What it knows of the cluster's version.
+    /// Its view of the cluster version.
     pub(crate) cluster_version: ClusterVersion,
 }
 
 /// The cluster's version as one node sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClusterVersion {
-    /// What the cluster has, by the node's state; 0: it has none yet.
+    /// The cluster version in the node's state; 0 if it has no state yet.
     pub(crate) has: u32,
     /// The highest that the node's build supports.
     pub(crate) supports: u32,
 }
 
-/// The first frame of whoever connects.
+/// The client's first frame.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Greeting {
-    /// Who it is.
+    /// The client's identity.
     pub(crate) hello: Hello,
-    /// Whom it means, by name and id, as far as it knows.
+    /// The name and ID of the intended peer, as far as they are known.
     pub(crate) to: (Option<String>, Option<u64>),
 }
 
-/// The first frame of whoever was connected to.
+/// The server's first frame.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Welcome {
-    /// Who it is; questions are answered from here on.
+    /// The server's identity; requests are served from now on.
     Welcome(Hello),
-    /// Who it is, and why it will not talk.
+    /// The server's identity, and its reason for rejecting the connection.
     Refused(Hello, Refusal),
 }
 
-/// A question. Only ever grows at its end.
+/// A request to a peer. Variants may only be appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Request {
-    /// A leader's entries, or its heartbeat.
+    /// Raft's `AppendEntries`, with entries or as a heartbeat.
     Append(Append),
     /// A candidate asks for a vote.
     Vote(Ballot),
     /// A candidate asks whether it would get a vote.
     PreVote(Ballot),
-    /// A leader hands its leadership over.
+    /// A leadership transfer.
     Transfer(Transfer),
-    /// A piece of a snapshot.
+    /// A chunk of a snapshot.
     Snapshot(Chunk),
     /// Commands to propose, each an encoded entry of the log.
     Propose(#[serde(with = "blobs")] Vec<Vec<u8>>),
-    /// How far must be applied for a read to see everything answered so far.
+    /// Requests the read index, which must be applied before a linearizable read.
     ReadIndex,
-    /// Membership's own question, encoded by `members`.
+    /// A membership request, encoded by `members`.
     Members(#[serde(with = "blob")] Vec<u8>),
-    /// A question about copies of documents, encoded by `persist`.
+    /// A peer query, such as one for a cached document, encoded by `engine::peer_queries`.
     Entities(#[serde(with = "blob")] Vec<u8>),
 }
 
-/// An answer. Only ever grows at its end.
+/// The response to a request. Variants may only be appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Response {
-    /// To `Append`.
+    /// The response to `Append`.
     Append(Appended),
-    /// To `Vote` and `PreVote`.
+    /// The response to `Vote` and `PreVote`.
     Vote(Voted),
-    /// To `Transfer`.
+    /// The response to `Transfer`.
     Transfer(Transferred),
-    /// To `Snapshot`.
+    /// The response to `Snapshot`.
     Snapshot(Received),
-    /// To `Propose`, in the order asked.
+    /// The response to `Propose`, in request order.
     Proposed(Vec<Proposed>),
-    /// To `ReadIndex`: the number of entries that must be applied.
+    /// The response to `ReadIndex`: the number of entries that must be applied.
     ReadIndex(u64),
-    /// To `Members`.
+    /// The response to `Members`.
     Members(#[serde(with = "blob")] Vec<u8>),
-    /// To `Entities`.
+    /// The response to `PeerQuery`.
     Entities(#[serde(with = "blob")] Vec<u8>),
-    /// No answer.
+    /// The request was rejected.
     Refused(Refusal),
 }
 
-/// Why a peer will not answer. Only ever grows at its end.
+/// The reason a peer rejects a request. Variants may only be appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Refusal {
-    /// It does not lead, or has no majority.
+    /// It is not the leader, or has no quorum.
     NotLeader,
-    /// It has too much to do; nothing was begun.
+    /// It is overloaded and did not start the request.
     Busy,
     /// It has stopped, or is about to.
     Stopped,
-    /// It does not know the question.
+    /// It does not support the request.
     Unknown,
-    /// It will not talk to this node at all; for people.
+    /// It does not admit this node at all, for this human-readable reason.
     Stranger(String),
 }
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotLeader => f.write_str("does not lead"),
-            Self::Busy => f.write_str("too much to do"),
+            Self::NotLeader => f.write_str("not the leader"),
+            Self::Busy => f.write_str("overloaded"),
             Self::Stopped => f.write_str("has stopped"),
-            Self::Unknown => f.write_str("does not know the question"),
+            Self::Unknown => f.write_str("unsupported request"),
             Self::Stranger(why) => f.write_str(why),
         }
     }
 }
 
-/// A leader's entries, with its word.
+/// Raft's `AppendEntries` request, with the leader's contact stamp.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Append {
     pub(crate) vote: Vote,
@@ -196,46 +196,46 @@ pub(crate) struct Append {
     pub(crate) word: Option<Word>,
 }
 
-/// A leader's word that it leads, as its follower can date it.
+/// Evidence that the leader had a quorum, which the follower can date by its own clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Word {
-    /// The newest of the follower's own boot times, in microseconds, that had reached the leader.
+    /// The follower's newest boot time that the leader has received, in microseconds.
     pub(crate) echo: u64,
-    /// How long before that a majority had confirmed the leader, at most, in microseconds.
+    /// An upper bound on how long before that a majority confirmed the leader, in microseconds.
     pub(crate) age: u64,
 }
 
-/// What became of a leader's entries.
+/// The response to `AppendEntries`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Appended {
     pub(crate) result: AppendResult,
-    /// The follower's boot time in microseconds, for the leader's next word.
+    /// The follower's boot time in microseconds, to be echoed in the leader's next contact stamp.
     pub(crate) boot_us: u64,
 }
 
-/// See openraft's answer of the same shape.
+/// The equivalent of openraft's `AppendEntriesResponse`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum AppendResult {
-    /// All of them are on disk.
+    /// All entries are on disk.
     Success,
-    /// On disk up to here.
+    /// The entries up to this one are on disk.
     Partial(Option<LogId>),
-    /// The entry before them is not there.
+    /// The follower does not have the preceding entry.
     Conflict,
     /// There is a newer leader.
     HigherVote(Vote),
 }
 
-/// A candidate and how far its log goes.
+/// Raft's `RequestVote`: a candidate and its last log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ballot {
     pub(crate) vote: Vote,
     pub(crate) last: Option<LogId>,
-    /// Whether the leader asked it to become leader.
+    /// Whether the election is part of a leadership transfer.
     pub(crate) is_transfer: bool,
 }
 
-/// An answer to a candidate.
+/// The response to a vote request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Voted {
     pub(crate) vote: Vote,
@@ -243,7 +243,7 @@ pub(crate) struct Voted {
     pub(crate) last: Option<LogId>,
 }
 
-/// A leader's wish that another node leads.
+/// A leader's request that another node take over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Transfer {
     pub(crate) from: Vote,
@@ -251,7 +251,7 @@ pub(crate) struct Transfer {
     pub(crate) last: Option<LogId>,
 }
 
-/// What became of that wish.
+/// The response to a leadership transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Transferred {
     Accepted,
@@ -259,13 +259,13 @@ pub(crate) enum Transferred {
     LogNotFlushed { expected: Option<LogId>, actual: Option<LogId> },
 }
 
-/// A piece of a snapshot's file.
+/// A chunk of a snapshot file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Chunk {
     pub(crate) vote: Vote,
-    /// A random number of the transfer.
+    /// The random ID of the transfer.
     pub(crate) transfer: u64,
-    /// Where in the file this begins; pieces come in order.
+    /// The chunk's offset in the file. Chunks arrive in order.
     pub(crate) offset: u64,
     /// The file's size.
     pub(crate) total: u64,
@@ -275,29 +275,29 @@ pub(crate) struct Chunk {
     pub(crate) bytes: Vec<u8>,
 }
 
-/// What became of a piece.
+/// The response to a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Received {
-    /// It is kept; the next begins here.
+    /// The chunk is stored, and the next one starts at this offset.
     Next(u64),
-    /// The snapshot was whole, and is installed unless this vote is higher than its sender's.
+    /// The snapshot is complete, and is installed unless this vote is higher than the sender's.
     Whole(Vote),
-    /// It does not follow what is here: begin again.
+    /// The chunk does not follow the received data: restart the transfer.
     Restart,
 }
 
-/// What became of one command.
+/// The result of one forwarded command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Proposed {
     /// Applied; the encoded outcome.
     Applied(#[serde(with = "blob")] Vec<u8>),
-    /// Not known: to be asked again under the same number.
+    /// The result is unknown: retry under the same sequence number.
     Again,
-    /// It could not be read by the leader's version.
+    /// The leader's version cannot decode it.
     Unreadable,
 }
 
-/// Bytes as one length and the bytes, not one by one.
+/// Serializes bytes as one length and a byte string, rather than element by element.
 mod blob {
     use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Dropping from memory what nobody used lately and the database has.
+//! Evicts idle sessions that the database holds.
 
 use super::{MARKED, flush::Writer};
 use crate::{
@@ -7,8 +7,8 @@ use crate::{
 };
 
 impl Writer {
-    /// Goes on until memory is not tight any more, or nothing that is there may go: between two batches of rows more may
-    /// come than one command drops.
+    /// Evicts until the memory pressure ends or nothing is evictable. More sessions may start between two batches of
+    /// rows than one command evicts.
     pub(super) async fn evict(&mut self) -> Result<(), Error> {
         while self.view().is_tight() {
             let (keys, next) = self.view().evictable(self.evicted_to, MARKED);

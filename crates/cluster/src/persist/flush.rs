@@ -1,4 +1,4 @@
-//! The leader's loop: takes what is dirty, writes it, says so in the log.
+//! The leader's write loop: collects dirty objects, writes their rows and records that in the log.
 
 use std::{sync::Arc, time::Instant};
 
@@ -18,22 +18,22 @@ use crate::{
     shared::{Shared, as_f64},
 };
 
-/// Writes for as long as this node leads.
+/// Writes rows while this node is the leader.
 pub(super) struct Writer {
     pub(super) proposer: Arc<Proposer>,
     shared: Arc<Shared>,
     pub(super) backing: Arc<dyn Backing>,
     sieve: Sieve,
     checked: Option<Instant>,
-    /// Since when there has been something to write.
+    /// The time since which there have been dirty objects.
     behind: Option<Instant>,
-    /// The slot that eviction goes on with.
+    /// The slot at which eviction continues.
     pub(super) evicted_to: u16,
-    /// Whether notices of a lost log were looked for since this node leads.
+    /// Whether this leader has looked for logout notifications of a lost log.
     pub(super) has_notices: bool,
 }
 
-/// Why a round ended early; the next one tries again.
+/// The reason a round ended early. The next round retries.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Stopped {
     #[error(transparent)]
@@ -42,7 +42,7 @@ pub(super) enum Stopped {
     Log(#[from] Error),
 }
 
-/// What the state says that a round needs.
+/// The input of a round, taken from the state.
 struct Due {
     changes: Vec<Waiting>,
     rows: Vec<Row>,
@@ -66,11 +66,11 @@ impl Writer {
         }
     }
 
-    /// Before the first session is asked for: a log that never wrote anything finds out whether there are rows of a lost
-    /// one, or it would say "no" where it cannot tell.
+    /// Checks whether a lost log left rows behind, if this log has never written any. Must precede the first session
+    /// lookup, which could otherwise wrongly report "not found".
     ///
     /// # Errors
-    /// [`Error::Away`]: the database does not say.
+    /// [`Error::Unavailable`] if the database cannot be read.
     pub(super) async fn prepare(&self) -> Result<(), Error> {
         if self.view().persisted() > Version::default() {
             return Ok(());
@@ -87,7 +87,8 @@ impl Writer {
         let mut applied = self.proposer.applied.clone();
         loop {
             if !self.proposer.leads() {
-                // Whoever leads next looks first; leading begins with an entry.
+                // Reset, so that the next leadership starts with a check. Leadership begins with an entry, which ends
+                // this wait.
                 (self.checked, self.behind, self.has_notices) = (None, None, false);
                 away = None;
                 self.sieve = Sieve::new();
@@ -107,7 +108,7 @@ impl Writer {
                 }
                 Err(stopped) => {
                     if away.is_none() {
-                        tracing::warn!(error = %stopped, "rows of sessions wait to be written");
+                        tracing::warn!(error = %stopped, "failed to write session rows; will retry");
                     }
                     if away.get_or_insert_with(Instant::now).elapsed() >= ALONE {
                         self.proposer.lead_where_rows_are().await;
@@ -119,7 +120,7 @@ impl Writer {
         }
     }
 
-    /// How much waits, and for how long something has.
+    /// Publishes the number of dirty rows and the flush lag.
     fn tell(&mut self) {
         let waiting = self.view().dirty_count();
         self.behind = (waiting > 0).then(|| self.behind.unwrap_or_else(Instant::now));
@@ -129,7 +130,7 @@ impl Writer {
         metrics::gauge!("keyraft_cluster_flush_lag_seconds").set(lag.as_secs_f64());
     }
 
-    /// One batch, if there is anything to write; says whether the next is to follow at once.
+    /// Writes one batch if anything is dirty, and returns whether the next should follow immediately.
     async fn round(&mut self) -> Result<bool, Stopped> {
         self.say_what_is_durable().await?;
         if self.view().persisted() == Version::default() {
@@ -170,7 +171,7 @@ impl Writer {
         Ok(true)
     }
 
-    /// While everything is written again, sessions wait for all ends and loads for all rows; not for this one.
+    /// Postpones a rejected row during a resync, in which sessions wait for all ends and loads for all rows.
     async fn go_on_without(&self, key: &RowKey) -> Result<(), Error> {
         if self.view().loads_held() {
             self.propose(Command::Postpone { keys: vec![key.clone()] }).await?;
@@ -178,9 +179,10 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes what is due, or only looks where nothing is; the position where the database is behind it.
+    /// Writes the due rows, or only checks the position if there are none. Returns the database's position if it is
+    /// behind.
     async fn write(&self, due: &mut Due) -> Result<Option<Version>, Stopped> {
-        // While everything is written again, the position is known to be behind.
+        // During a resync, the position is known to be behind.
         let flushed = if due.is_redoing { Version::default() } else { due.flushed };
         if due.rows.is_empty() {
             let found = self.backing.position().await?.unwrap_or_default();
@@ -207,7 +209,7 @@ impl Writer {
         }
     }
 
-    /// Has everything be durable, where the state does not say so yet.
+    /// Enables persistence for all maps, unless it is already enabled.
     async fn say_what_is_durable(&self) -> Result<(), Error> {
         let all = Durability { online: true, offline: true, outbox: true };
         if self.view().durability() == all {
@@ -216,8 +218,10 @@ impl Writer {
         self.propose(Command::Durable(all)).await.map(drop)
     }
 
-    /// Before this log's first batch: rows that are there are of a log that is lost, so a new epoch begins over them.
-    /// That the log has begun to write is noted before it does: a position row then always is this log's own.
+    /// Prepares this log's first batch. Existing rows belong to a lost log, so a new epoch starts.
+    ///
+    /// The log records that it has started writing before it does, so that a position row found later is always its
+    /// own.
     async fn begin(&self) -> Result<(), Stopped> {
         let (epoch, version) = (self.view().epoch(), self.view().position());
         let found = self.backing.position().await?;
@@ -237,7 +241,7 @@ impl Writer {
         Ok(())
     }
 
-    /// An older copy of the database was put back.
+    /// Starts a resync after the database was restored from an older backup.
     async fn restored(&self, found: Version, flushed: Version) -> Result<(), Stopped> {
         tracing::error!(
             ?found,
@@ -276,10 +280,10 @@ impl Writer {
     }
 }
 
-/// Waits until something was applied, and then for others to come along; after a while in any case.
+/// Waits until an entry is applied and then briefly for more, or until a timeout.
 async fn rest(applied: &mut watch::Receiver<u64>) {
     if matches!(timeout(CHECK, applied.changed()).await, Ok(Err(_))) {
-        // The engine has stopped, and this task is about to be.
+        // The engine has stopped, and this task is about to be aborted.
         sleep(PAUSE).await;
     }
     sleep(GATHER).await;

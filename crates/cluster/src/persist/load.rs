@@ -1,4 +1,5 @@
-//! Reading what is not in memory: on a miss, before anybody is told "no".
+//! Loads sessions that are not in memory, so that a miss is never reported as "not found" without checking the
+//! database.
 
 use std::{ops::ControlFlow, sync::Arc, time::Duration};
 
@@ -18,15 +19,15 @@ use crate::{
     view::Found,
 };
 
-/// How long the database may take to answer for one session.
+/// The timeout for reading one session from the database.
 const DEADLINE: Duration = Duration::from_millis(1_500);
-/// How often a load is begun anew when something of its slot ended meanwhile.
+/// The maximum number of attempts when something in the slot ends during a load.
 const TRIES: u32 = 5;
-/// How long to wait before that.
+/// The delay between those attempts.
 const PAUSE: Duration = Duration::from_millis(20);
 /// Rows that are read at a time for lists.
 const PAGE: usize = 500;
-/// Sessions of one load: rows are large, and a command is not.
+/// The maximum number of sessions per load, because rows are large and commands are limited in size.
 const AT_ONCE: usize = 8;
 
 /// Loads sessions into memory, and reads those that are only listed.
@@ -42,12 +43,11 @@ impl Loader {
         Self { proposer, shared, backing }
     }
 
-    /// Brings sessions into memory, or the knowledge that there are none. `used` is a later use than their rows may
-    /// know of.
+    /// Loads sessions into memory, or records their absence. `used` is a use that may be later than their rows reflect.
     ///
     /// # Errors
-    /// [`Error::Away`] when the database does not answer: nothing is known, which is never a "no". [`Error::Busy`]
-    /// where there is no room. As [`crate::Cluster::write`].
+    /// [`Error::Unavailable`] if the database does not respond, which never means "not found". [`Error::Busy`] if the
+    /// state is at capacity. Otherwise as [`crate::Cluster::write`].
     pub(crate) fn load<'a>(
         &'a self,
         sessions: &'a [(String, Kind)],
@@ -65,7 +65,7 @@ impl Loader {
         for _ in 0..TRIES {
             let view = View::new(Arc::clone(&self.shared));
             let (read_at, flushed, is_held) = (view.applied(), view.persisted(), view.loads_held());
-            // An older database was put back: what it says may be of the past until all is written again.
+            // The database was restored from a backup, and may be stale until the resync is done.
             let answer = if is_held { None } else { Some(self.ask(sessions).await?) };
             let Some(Answer { rows, .. }) = answer.filter(|answer| answer.position >= flushed) else {
                 sleep(PAUSE * 10).await;
@@ -78,7 +78,7 @@ impl Loader {
             let Outcome::Loaded { rows, absent } =
                 self.proposer.propose(Body::Command(Box::new(Command::Load(load)))).await?
             else {
-                return Err(Error::Invalid("a load was answered with something else"));
+                return Err(Error::Invalid("unexpected outcome of a load"));
             };
             match rows.into_iter().chain(absent).find(|loading| !is_known(*loading)) {
                 None => return Ok(()),
@@ -87,10 +87,10 @@ impl Loader {
                 Some(_) => sleep(PAUSE).await,
             }
         }
-        Err(away("what the database holds is changing or of the past"))
+        Err(away("the stored sessions are changing or stale"))
     }
 
-    /// Brings the sessions of a user into memory.
+    /// Loads the sessions of a user into memory.
     ///
     /// # Errors
     /// As [`Loader::load`].
@@ -117,8 +117,8 @@ impl Loader {
         self.load(&missing.collect::<Vec<_>>(), None).await
     }
 
-    /// Shows `visit` the sessions of somebody that only the database holds, one after the other and without loading them,
-    /// until it wants no more.
+    /// Calls `visit` for each of the owner's sessions that only the database holds, without loading them, until it asks
+    /// to stop.
     ///
     /// # Errors
     /// As [`Loader::load`].
@@ -160,7 +160,7 @@ impl Loader {
             let answer =
                 self.backing.list(whose.clone(), kind, now, (after, PAGE)).await.map_err(Error::Away)?;
             if answer.position < flushed {
-                return Err(away("the database is of the past"));
+                return Err(away("the database is stale"));
             }
             Ok(answer.rows)
         })
@@ -169,7 +169,7 @@ impl Loader {
     async fn ask(&self, sessions: &[(String, Kind)]) -> Result<Answer, Error> {
         match timeout(DEADLINE, self.backing.find(sessions.to_vec())).await {
             Ok(answer) => answer.map_err(Error::Away),
-            Err(_) => Err(away("the database does not answer in time")),
+            Err(_) => Err(away("the database query timed out")),
         }
     }
 }
@@ -185,7 +185,7 @@ fn sid_of(key: &RowKey) -> Option<&str> {
     }
 }
 
-/// Whether the maps know of the session now.
+/// Whether the maps now hold the session or its absence.
 fn is_known(loading: Loading) -> bool {
     match loading {
         Loading::Loaded | Loading::Stands | Loading::Ended | Loading::Over => true,
@@ -193,7 +193,7 @@ fn is_known(loading: Loading) -> bool {
     }
 }
 
-/// Whether a fence of that scope is over whole sessions, and over this one.
+/// Whether a fence with this scope ends whole sessions, including this one.
 fn is_over(scope: &FenceScope, session: &UserSession) -> bool {
     match scope {
         FenceScope::Realm(realm) => *realm == session.realm,
@@ -211,7 +211,7 @@ fn place(found: &LoadRow) -> Option<(UserId, String)> {
     Some((found.row.user.clone().unwrap_or_default(), sid))
 }
 
-/// The session of a row with what is alive in it; `None` where that is not what was asked for.
+/// Returns the live parts of a row's session; `None` if it does not match the query.
 fn alive(found: &LoadRow, whose: &Whose, now: UnixMs) -> Option<UserSession> {
     if found.row.ended || found.row.check(now).is_err() {
         return None;

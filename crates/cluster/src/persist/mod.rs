@@ -1,8 +1,8 @@
-//! The database behind the maps: writing what changed, loading what was evicted, noticing what was restored.
+//! Persists the maps to the database: writes changes, loads evicted sessions and detects a restored database.
 //!
-//! Only the leader writes, in batches, and each batch that the database has taken is noted in the log: which rows are
-//! clean is replicated, so a new leader goes on where the old one stopped, and writing twice changes nothing. When the
-//! database is away, what is dirty waits in the state and nobody waits for it.
+//! Only the leader writes, in batches, and each written batch is recorded in the log. The set of clean rows is thus
+//! replicated, so a new leader continues where the old one stopped, and writes are idempotent. While the database is
+//! unavailable, dirty objects stay in the state and no request waits for them.
 
 mod evict;
 mod flush;
@@ -23,17 +23,17 @@ use tokio::task::AbortHandle;
 pub(crate) use self::load::Loader;
 use crate::{Error, backing::Backing, engine::proposer::Proposer, row::Version, shared::Shared};
 
-/// Rows of one batch.
+/// The maximum number of rows in a batch.
 const BATCH: usize = 500;
-/// Rows that one entry of the log says are clean: it must stay below the limit for commands.
+/// The maximum number of rows that one log entry marks clean, which keeps it below the size limit for commands.
 const MARKED: usize = 200;
-/// How long a change may wait for others to be written with it.
+/// The time for which a change waits to be batched with others.
 const GATHER: Duration = Duration::from_millis(200);
-/// How long after a failure the next try is.
+/// The delay before a retry after a failure.
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long the leader tries before it asks whether the database is away for it alone.
+/// The time for which the leader retries before it checks whether only it has lost the database.
 const ALONE: Duration = Duration::from_secs(3);
-/// How often a database to which nothing is written is asked for its position.
+/// The interval between position checks while nothing is written.
 const CHECK: Duration = Duration::from_secs(5);
 
 /// The writer and the loader of one node.
@@ -47,11 +47,10 @@ pub(crate) struct Persist {
 }
 
 impl Persist {
-    /// Starts the writer. A node that is alone finds out first whether rows of a lost log are there; of a group the first
-    /// leader does.
+    /// Starts the writer. A standalone node first checks for rows of a lost log; in a group, the first leader does.
     ///
     /// # Errors
-    /// [`Error::Away`] where that must be found out and the database does not say.
+    /// [`Error::Unavailable`] if that check is needed and the database cannot be read.
     pub(crate) async fn start(
         proposer: &Arc<Proposer>,
         shared: &Arc<Shared>,
@@ -67,7 +66,8 @@ impl Persist {
         Ok(Self { loader, writer, shared: Arc::clone(shared), begun: AtomicBool::new(false) })
     }
 
-    /// Whether it is known what rows a lost log left behind: before that nobody may be told that a session is none.
+    /// Whether the database has been checked for rows of a lost log. Until then, no session may be reported as not
+    /// found.
     pub(crate) fn has_begun(&self) -> bool {
         self.begun.load(Ordering::Relaxed) || {
             let has_begun = self.shared.read().persisted > Version::default();
@@ -76,7 +76,7 @@ impl Persist {
         }
     }
 
-    /// Stops the writer; a batch under way is left to the database.
+    /// Stops the writer. A batch in progress is left to the database.
     pub(crate) fn stop(&self) {
         self.writer.abort();
     }

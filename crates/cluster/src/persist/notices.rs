@@ -1,4 +1,4 @@
-//! Logout notices that a lost log left behind: this one delivers them.
+//! Adopts the logout notifications that a lost log left in the database, so that they are delivered.
 
 use super::flush::{Stopped, Writer};
 use crate::{
@@ -6,12 +6,12 @@ use crate::{
     row::{LoadRow, RowKey},
 };
 
-/// Notices of one load: rows are large, and a command is not.
+/// The maximum number of notifications per load, because rows are large and commands are limited in size.
 const AT_ONCE: usize = 8;
 
 impl Writer {
-    /// Reads the notices of an earlier epoch into the outbox. Each leader looks once: the one before may have come half-way,
-    /// and what is there already stays as it is.
+    /// Loads the notifications of an earlier epoch into the outbox. Each leader does this once, because its predecessor
+    /// may have been interrupted; those already loaded are unchanged.
     pub(super) async fn take_over_notices(&mut self) -> Result<(), Stopped> {
         if self.has_notices || !self.view().is_over_rows() {
             return Ok(());
@@ -27,7 +27,7 @@ impl Writer {
             if let Outcome::Loaded { rows, .. } = self.propose(Command::Load(load)).await?
                 && rows.iter().any(|loading| matches!(loading, Loading::Refused | Loading::Full))
             {
-                // The next round looks again.
+                // The next round retries.
                 return Ok(());
             }
         }

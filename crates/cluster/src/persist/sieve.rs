@@ -1,29 +1,31 @@
-//! Which changes go into the next batch, so that a row which the database refuses holds up no other.
+//! Selects the changes for the next batch, so that a row that the database rejects blocks no others.
 //!
-//! After a refusal batches are halved until one row is refused alone, and that is set aside. It is never given up: it
-//! stays dirty, so in memory, and those set aside are tried in turn. Only the leader knows them; the next finds out anew.
+//! After a rejection, batches are bisected until a single row is rejected, which is then quarantined. It is never
+//! abandoned: it stays dirty and therefore in memory, and quarantined rows are retried in turn. Only the leader tracks
+//! them; its successor finds them again.
 
 use std::{collections::BTreeMap, time::Instant};
 
 use super::{BATCH, CHECK};
 use crate::machine::dirty::{Dirty, Waiting};
 
-/// Where so many are refused it is not for what is in them.
+/// The maximum number of quarantined rows. If this many are rejected, their contents are not the cause.
 const ASIDE_MAX: usize = 10_000;
 
-/// After so many rows in a row that were refused alone, the database is asked no oftener than one that is away.
+/// The number of consecutive single-row rejections after which retries slow to the rate used for an unavailable
+/// database.
 const HASTY_MAX: usize = 16;
 
-/// See the head of this file.
+/// The state of batch bisection.
 #[derive(Debug)]
 pub(super) struct Sieve {
-    /// Rows of the next batch at most.
+    /// The maximum number of rows in the next batch.
     size: usize,
-    /// What was refused alone, and when last.
+    /// The quarantined changes, with the time of their last rejection.
     aside: BTreeMap<Waiting, Instant>,
-    /// When one of those had its turn.
+    /// The time at which a quarantined change was last retried.
     retried: Instant,
-    /// Rows that were newly set aside since one was taken.
+    /// The number of rows quarantined since the last successful write.
     in_a_row: usize,
 }
 
@@ -32,7 +34,7 @@ impl Sieve {
         Self { size: BATCH, aside: BTreeMap::new(), retried: Instant::now(), in_a_row: 0 }
     }
 
-    /// The next batch, and whether more may wait behind it.
+    /// Returns the next batch, and whether more changes may be waiting.
     pub(super) fn pick(&mut self, dirty: &Dirty, now: Instant) -> (Vec<Waiting>, bool) {
         if now.duration_since(self.retried) >= CHECK {
             self.retried = now;
@@ -47,19 +49,19 @@ impl Sieve {
         (batch, is_full)
     }
 
-    /// The database took that batch.
+    /// Records that the database accepted a batch.
     pub(super) fn taken(&mut self, batch: &[Waiting]) {
         self.size = (self.size * 2).min(BATCH);
         if !batch.is_empty() {
             self.in_a_row = 0;
         }
         if batch.first().is_some_and(|change| self.aside.contains_key(change)) {
-            // Somebody has mended it, for the others too perhaps.
+            // The cause was fixed, possibly for the other rows too.
             self.aside.clear();
         }
     }
 
-    /// The database refused that batch; says whether another is worth trying at once.
+    /// Records that the database rejected a batch, and returns whether to try another immediately.
     pub(super) fn refused(&mut self, batch: &[Waiting], now: Instant) -> bool {
         match batch {
             [] => return false,
@@ -72,12 +74,12 @@ impl Sieve {
         true
     }
 
-    /// Whether the database seems to refuse whatever it is given.
+    /// Whether the database seems to reject every row.
     pub(super) fn is_all_refused(&self) -> bool {
         self.in_a_row > HASTY_MAX
     }
 
-    /// How many rows are set aside.
+    /// Returns the number of quarantined rows.
     pub(super) fn aside(&self) -> u64 {
         self.aside.len() as u64
     }

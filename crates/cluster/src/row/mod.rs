@@ -1,9 +1,8 @@
-//! Rows: what of the maps lies in the database, and under which version.
+//! The versioned database rows of the maps' objects.
 //!
-//! A row is a few columns that queries need and a payload in an encoding of its own. The maps are the truth; a
-//! row is what is left of an object when it was evicted from memory, or when all disks are lost. An end is a row
-//! too, marked so and without a payload, because a row that is merely gone could be written again by a leader
-//! that is none any more. SQL is not known here.
+//! A row consists of the few columns that queries need and a payload with its own encoding. The maps are authoritative;
+//! a row is what remains of an object after eviction or the loss of all disks. An ended object has a row too, marked as
+//! ended and without a payload, because a deposed leader could write a deleted row again. This module contains no SQL.
 
 mod payload;
 
@@ -15,7 +14,7 @@ use crate::{
     session::{Kind, UserSession},
 };
 
-/// Which change of an object is meant: the epoch of the cluster, and the index of the log entry that made it.
+/// The version of an object: the cluster's epoch and the index of the log entry that changed it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Version {
     /// The cluster's epoch; see `Command::NewEpoch`.
@@ -24,26 +23,26 @@ pub struct Version {
     pub index: u64,
 }
 
-/// What a row is of.
+/// The object that a row belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RowKey {
-    /// A user session, alive or ended: the same key, so that an end overwrites.
+    /// A user session. Live and ended sessions have the same key, so that an end overwrites the live row.
     Session {
-        /// The session's handle.
+        /// The session ID.
         sid: String,
-        /// Which of the two sessions of that handle.
+        /// Online or offline session.
         kind: Kind,
     },
-    /// A logout notice that is to be delivered.
+    /// A logout notification that awaits delivery.
     Outbox {
-        /// Its number.
+        /// The notification ID.
         id: u64,
     },
     /// An `EndBefore`, for rows that are not in memory.
     Fence {
-        /// What it ends.
+        /// The sessions that it ends.
         scope: FenceScope,
-        /// Sessions of which kind.
+        /// The session kind that it ends.
         kind: Kind,
     },
 }
@@ -51,24 +50,24 @@ pub enum RowKey {
 /// A row of the database. It may only replace one of a lower version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
-    /// What it is of.
+    /// The object that it belongs to.
     pub key: RowKey,
     /// The realm.
     pub realm: RealmId,
     /// The user, where there is one.
     pub user: Option<UserId>,
-    /// The clients that have a part in it; none where it has ended.
+    /// The clients in the session; empty if it has ended.
     pub clients: Vec<ClientUuid>,
-    /// When the object began. Of a fence: what began until then is ended by it.
+    /// The object's start time. For a fence, everything that started up to this time is ended.
     pub created: UnixMs,
-    /// When it expires if it is not used again; the reaper removes it after that. Never beyond
-    /// [`Row::MOST_AHEAD`] from when the row was made.
+    /// The expiry if it is not used again, after which the reaper removes it. At most [`Row::MAX_LIFETIME`] after the
+    /// row was created.
     pub expires: UnixMs,
-    /// The change that it shows.
+    /// The version of the object.
     pub version: Version,
     /// Whether the object has ended.
     pub ended: bool,
-    /// The object; empty where it has ended, and of fences.
+    /// The encoded object; empty for ended objects and fences.
     pub payload: Vec<u8>,
 }
 
@@ -77,34 +76,34 @@ pub struct Row {
 pub struct LoadRow {
     /// The row as it was read.
     pub row: Row,
-    /// Fences of its realm and kind, each with its time; those that do not touch it do no harm.
+    /// The fences of its realm and kind, each with its time. Unrelated ones are harmless.
     pub fences: Vec<(FenceScope, UnixMs)>,
 }
 
-/// What is wrong with a row.
+/// The reason a row is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RowError {
     /// It expires before 2020 or more than ten years from now.
-    #[error("the row expires at a time that cannot be")]
+    #[error("the row's expiry time is invalid")]
     Expiry,
-    /// It began before 2020, after its own end, or in the future.
-    #[error("the row began at a time that cannot be")]
+    /// It started before 2020, after its own expiry, or in the future.
+    #[error("the row's creation time is invalid")]
     Creation,
     /// Its payload cannot be read: damaged, or of a later version.
     #[error("the payload of the row cannot be read")]
     Payload,
-    /// Columns and payload speak of different things.
-    #[error("the row is of another object than its payload")]
+    /// The columns and the payload describe different objects.
+    #[error("the row's columns do not match its payload")]
     Mismatch,
 }
 
 impl Row {
-    /// How far ahead a row may expire.
+    /// The maximum time from now until a row's expiry.
     pub const MOST_AHEAD: DurationMs = DurationMs(10 * 366 * 86_400_000);
     /// No row is older than this: 2020-01-01.
     pub const EARLIEST: UnixMs = UnixMs(1_577_836_800_000);
 
-    /// The row of a session that is alive.
+    /// Builds the row of a live session.
     pub(crate) fn of_session(session: &UserSession, version: Version, now: UnixMs) -> Self {
         Self {
             key: RowKey::Session { sid: session.sid.clone(), kind: session.kind },
@@ -119,7 +118,7 @@ impl Row {
         }
     }
 
-    /// The row of a notice that is to be delivered.
+    /// Builds the row of a logout notification that awaits delivery.
     pub(crate) fn of_notice(notice: &Notice, version: Version, now: UnixMs) -> Self {
         Self {
             key: RowKey::Outbox { id: notice.id },
@@ -134,8 +133,8 @@ impl Row {
         }
     }
 
-    /// The row of a notice that waits, from what the database keeps of it: its payload says the rest. Where that cannot
-    /// be read, [`Row::notice`] says so.
+    /// Rebuilds the row of a pending notification from its stored columns and payload. If the payload is unreadable,
+    /// [`Row::notification`] reports that.
     pub fn of_stored_notice(id: u64, expires: UnixMs, version: Version, payload: Vec<u8>) -> Self {
         let notice = payload::notice(&payload).ok();
         Self {
@@ -151,7 +150,7 @@ impl Row {
         }
     }
 
-    /// The session of a live row.
+    /// Decodes the session of a live row.
     ///
     /// # Errors
     /// [`RowError::Payload`] and [`RowError::Mismatch`].
@@ -165,7 +164,7 @@ impl Row {
         if is_same { Ok(session) } else { Err(RowError::Mismatch) }
     }
 
-    /// The notice of a row of the outbox.
+    /// Decodes the logout notification of an outbox row.
     ///
     /// # Errors
     /// [`RowError::Payload`] and [`RowError::Mismatch`].
@@ -175,7 +174,7 @@ impl Row {
         if is_same { Ok(notice) } else { Err(RowError::Mismatch) }
     }
 
-    /// Whether the row's times can be.
+    /// Validates the row's times.
     ///
     /// # Errors
     /// [`RowError::Expiry`] and [`RowError::Creation`].
@@ -183,7 +182,7 @@ impl Row {
         if self.expires < Self::EARLIEST || self.expires > now.plus(Self::MOST_AHEAD) {
             return Err(RowError::Expiry);
         }
-        // A leader's clock may have been ahead of the present one's by what peers allow each other.
+        // An earlier leader's clock may have been ahead of the current one's by the allowed skew.
         let latest = now.plus(DurationMs(5_000));
         if self.created < Self::EARLIEST || self.created > self.expires || self.created > latest {
             return Err(RowError::Creation);
@@ -192,8 +191,8 @@ impl Row {
     }
 }
 
-/// An end of time that a row can say.
+/// Caps an expiry time to what a row can hold.
 pub(crate) fn capped(expires: UnixMs, now: UnixMs) -> UnixMs {
-    // A day less than what is accepted: a row is read by a clock that may be behind.
+    // A day less than the accepted maximum, because the reader's clock may be behind.
     expires.min(now.plus(Row::MOST_AHEAD).minus(DurationMs(86_400_000)))
 }

@@ -1,6 +1,6 @@
-//! What is in a row's payload: own structs behind a version, so that the types of the maps may change.
+//! The payload of a row: separate versioned structs, so that the types of the maps can change.
 //!
-//! The first byte is the version; each version keeps its structs here for as long as rows of it may stand.
+//! The first byte is the version. Each version keeps its structs here for as long as rows in that version may exist.
 
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -142,14 +142,14 @@ fn client(row: ClientV1) -> (ClientUuid, ClientSession) {
     (row.client, held)
 }
 
-/// Encodes a notice.
+/// Encodes a logout notification.
 pub(super) fn of_notice(notice: &Notice) -> Vec<u8> {
     let Notice { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires } =
         notice.clone();
     encode(&NoticeV1 { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires })
 }
 
-/// Decodes a notice.
+/// Decodes a logout notification.
 pub(super) fn notice(payload: &[u8]) -> Result<Notice, RowError> {
     let NoticeV1 { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires } =
         decode(payload)?;

@@ -1,4 +1,4 @@
-//! A machine whose clocks a test turns by hand.
+//! Tests of the leader's time, with manually controlled clocks.
 
 use std::sync::{
     Arc,
@@ -31,26 +31,26 @@ impl Fake {
         fake
     }
 
-    /// Both clocks run on for so many milliseconds.
+    /// Advances both clocks by this many milliseconds.
     fn pass(&self, millis: i64) {
         self.0.0.fetch_add(millis * 1_000, Relaxed);
         self.0.1.fetch_add(millis * 1_000, Relaxed);
     }
 
-    /// Somebody sets the wall clock.
+    /// Steps the wall clock.
     fn step(&self, millis: i64) {
         self.0.0.fetch_add(millis * 1_000, Relaxed);
     }
 }
 
-/// A node's time whose peers' clocks are that many milliseconds behind noon.
+/// Creates a time source whose peers' clocks are this many milliseconds after noon.
 fn among(clocks: &Fake, peers: &[i64]) -> LeaderTime<Fake> {
     let time = LeaderTime::with(clocks.clone(), UnixMs(0));
     meet(&time, clocks, peers);
     time
 }
 
-/// It hears what the clocks of its peers say.
+/// Records samples of the peers' clocks.
 fn meet(time: &LeaderTime<Fake>, clocks: &Fake, peers: &[i64]) {
     let known = PeerClocks::default();
     for (peer, millis) in (0..).zip(peers) {
@@ -122,7 +122,7 @@ fn only_the_first_leader_after_a_full_stop_jumps() {
     let clocks = Fake::at_noon();
     let time = LeaderTime::with(clocks.clone(), UnixMs(0));
     time.observe(NOON);
-    // All clocks of all nodes are set an hour ahead, and then another leads.
+    // The clocks of all nodes are stepped an hour ahead, and then the leader changes.
     clocks.step(HOUR);
     clocks.pass(SECOND);
     meet(&time, &clocks, &[HOUR + SECOND, HOUR + SECOND]);

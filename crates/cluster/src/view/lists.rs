@@ -13,13 +13,13 @@ use crate::{
 };
 
 impl View {
-    /// All live sessions of a user.
+    /// Returns all live sessions of a user.
     pub fn sessions_of_user(&self, realm: &RealmId, user: &UserId, kind: Kind) -> Vec<Arc<UserSession>> {
         let state = self.shared.read();
         user_sessions::of_user(&state, realm, user, kind, self.now).map(Arc::new).collect()
     }
 
-    /// All live sessions that a client has a part in; prefer [`View::page_of_client`] where there may be many.
+    /// Returns all live sessions that include a client. Prefer [`View::page_of_client`] if there may be many.
     pub fn sessions_of_client(
         &self,
         realm: &RealmId,
@@ -29,7 +29,7 @@ impl View {
         self.page_of_client(realm, client, kind, (0, usize::MAX))
     }
 
-    /// Live sessions that a client has a part in: `max` from the `first`, in an order that stays the same.
+    /// Returns `max` live sessions that include a client, starting at `first`, in a stable order.
     pub fn page_of_client(
         &self,
         realm: &RealmId,
@@ -50,7 +50,7 @@ impl View {
             .collect()
     }
 
-    /// Live sessions of a realm: `max` from the `first`, in an order that stays the same.
+    /// Returns `max` live sessions of a realm, starting at `first`, in a stable order.
     pub fn page_of_realm(
         &self,
         realm: &RealmId,
@@ -61,7 +61,7 @@ impl View {
         self.of_realm(&state, realm, kind).skip(first).take(max).map(Arc::new).collect()
     }
 
-    /// All live sessions of a realm; prefer [`View::page_of_realm`] where there may be many.
+    /// Returns all live sessions of a realm. Prefer [`View::page_of_realm`] if there may be many.
     pub fn sessions_of_realm(&self, realm: &RealmId, kind: Kind) -> Vec<Arc<UserSession>> {
         self.page_of_realm(realm, kind, (0, usize::MAX))
     }
@@ -98,15 +98,15 @@ impl View {
         })
     }
 
-    /// How many live sessions a user has.
+    /// Counts the live sessions of a user.
     pub fn count_of_user(&self, realm: &RealmId, user: &UserId, kind: Kind) -> usize {
         self.sessions_of_user(realm, user, kind).len()
     }
 
-    /// How many sessions a client has a part in.
+    /// Counts the sessions that include a client.
     ///
-    /// From counters, so that it costs nothing: sessions that expired within the last moments may still be
-    /// counted. While something of the realm is being ended by a fence, the sessions themselves are counted.
+    /// Uses counters, so it is cheap but may include sessions that have just expired. While a fence in the realm is
+    /// being swept, the sessions themselves are counted.
     pub fn count_of_client(&self, realm: &RealmId, client: &ClientUuid, kind: Kind) -> u64 {
         let state = self.shared.read();
         if state.fences.is_sweeping(realm) {
@@ -117,7 +117,7 @@ impl View {
         numbers.map_or(0, |(realm, client)| state.counters.of_client(realm, client, kind))
     }
 
-    /// How many sessions a realm has; as exact as [`View::count_of_client`].
+    /// Counts the sessions of a realm, with the same accuracy as [`View::count_of_client`].
     pub fn count_of_realm(&self, realm: &RealmId, kind: Kind) -> u64 {
         let state = self.shared.read();
         if state.fences.is_sweeping(realm) {
@@ -126,7 +126,7 @@ impl View {
         state.names.find(realm.as_str()).map_or(0, |realm| state.counters.of_realm(realm, kind))
     }
 
-    /// Every client of a realm with its numbers of online and offline sessions, where it has any.
+    /// Returns the online and offline session counts of every client of a realm that has sessions.
     pub fn client_session_stats(&self, realm: &RealmId) -> Vec<(ClientUuid, u64, u64)> {
         let mut clients: Vec<ClientUuid> = {
             let state = self.shared.read();

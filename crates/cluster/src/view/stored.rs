@@ -1,4 +1,4 @@
-//! What is known of the database, and of what changed in it.
+//! Reads of the persistence status and of the entity changes in the database.
 
 use keyraft_model::{RealmId, UnixMs};
 
@@ -12,53 +12,53 @@ use crate::{
 };
 
 impl View {
-    /// The log index of the last entry that was applied.
+    /// Returns the log index of the last applied entry.
     pub fn applied(&self) -> u64 {
         self.shared.read().applied
     }
 
-    /// The epoch, and [`View::applied`]: what the position row is to say of rows taken now.
+    /// Returns the epoch and [`View::applied`], which is the position to store with rows taken now.
     pub fn position(&self) -> Version {
         self.shared.read().version()
     }
 
-    /// What the position row is known to say.
+    /// Returns the last confirmed value of the position row.
     pub fn persisted(&self) -> Version {
         self.shared.read().persisted
     }
 
-    /// The cluster's epoch.
+    /// Returns the cluster's epoch.
     pub fn epoch(&self) -> u64 {
         self.shared.read().epoch.number
     }
 
-    /// When the epoch began; `None` in the first. What may be used once and was issued until then is refused,
-    /// and an access token that was is not active.
+    /// Returns the start of the epoch; `None` in the first. Single-use values issued up to then are rejected, and
+    /// access tokens issued up to then are inactive.
     pub fn epoch_began(&self) -> Option<UnixMs> {
         self.shared.read().epoch.began
     }
 
-    /// Whether the database may hold what a lost log wrote and this one never had.
+    /// Whether the database may hold rows of a lost log that this log never had.
     pub(crate) fn is_over_rows(&self) -> bool {
         self.shared.read().epoch.over_rows
     }
 
-    /// Which maps have rows.
+    /// Returns which maps are persisted.
     pub fn durability(&self) -> Durability {
         self.shared.read().durable
     }
 
-    /// What is to be written next, at most `max` rows: ends first, then the oldest changes.
+    /// Returns at most `max` rows to write next: ends first, then the oldest changes.
     pub fn dirty(&self, max: usize) -> Vec<Row> {
         self.shared.read().dirty_rows(max)
     }
 
-    /// How many rows are to be written.
+    /// Returns the number of rows to write.
     pub fn dirty_count(&self) -> u64 {
         self.shared.read().dirty.len() as u64
     }
 
-    /// Whether rows may not be loaded: the database was restored, and not everything is written again.
+    /// Whether loads are suspended because the database was restored and the resync is not done.
     pub fn loads_held(&self) -> bool {
         self.shared.read().are_loads_held()
     }
@@ -78,35 +78,36 @@ impl View {
                 || state.stored_realms.get(realm).is_some_and(|until| *until > self.now))
     }
 
-    /// Whether sessions that nobody uses should be dropped from memory.
+    /// Whether idle sessions should be evicted.
     pub fn is_tight(&self) -> bool {
         room::is_tight(&self.shared.read())
     }
 
-    /// Sessions that may be dropped from memory, those that were not used for longest among the next slots from
-    /// `from_slot`; and the slot to go on with.
+    /// Returns the least recently used evictable sessions in the slots from `from_slot` on, and the slot to continue
+    /// with.
     pub fn evictable(&self, from_slot: u16, max: usize) -> (Vec<RowKey>, u16) {
         let (keys, next) = self.shared.read().evictable(from_slot, max);
         let keys = keys.into_iter().map(|(sid, kind)| RowKey::Session { sid: sid.text(), kind });
         (keys.collect(), next)
     }
 
-    /// Whether a copy of an entity at that version may be used.
+    /// Whether a cached entity with this version may be used.
     pub fn admits(&self, kind: &str, realm: &RealmId, entity: &str, ver: i64) -> bool {
         self.change_of(kind, realm, entity).is_none_or(|record| record.ver <= ver)
     }
 
-    /// What is known of an entity's last change.
+    /// Returns the last recorded change of an entity.
     pub fn change_of(&self, kind: &str, realm: &RealmId, entity: &str) -> Option<ChangeRecord> {
         self.shared.read().changes.of(kind, realm, entity)
     }
 
-    /// The number of the last `Changed`.
+    /// Returns the sequence number of the last `Changed`.
     pub fn changes_seq(&self) -> u64 {
         self.shared.read().changes.seq()
     }
 
-    /// Up to which number changes are forgotten: a copy that was filled at it or before is not to be used.
+    /// Returns the sequence number up to which changes are no longer tracked. A cache entry filled at or before it must
+    /// not be used.
     pub fn changes_forgotten(&self) -> u64 {
         self.shared.read().changes.forgotten()
     }

@@ -1,4 +1,4 @@
-//! Actors and things that the tests of this room share.
+//! Fixtures shared by this crate's integration tests.
 
 pub mod group;
 
@@ -17,7 +17,7 @@ use keyraft_cluster::{
 };
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UserId};
 
-/// A folder that goes when the test does.
+/// A folder that is removed when the test ends.
 pub struct Folder(PathBuf);
 
 impl Folder {
@@ -62,7 +62,7 @@ pub fn hours(max: i64, idle: i64) -> Limits {
     Limits { max: Some(DurationMs(max * HOUR.0)), idle: Some(DurationMs(idle * HOUR.0)) }
 }
 
-/// Alice signs in at the shop and gets a code.
+/// Builds the command that signs a user in at the shop, optionally with a code.
 pub fn start(user: &UserId, code: Option<Hash>) -> StartSession {
     StartSession {
         sid: handle::new_sid(&lab(), user),
@@ -109,7 +109,7 @@ pub fn redeem(sid: &str, hash: Hash) -> Command {
     })
 }
 
-/// Keycloak's defaults with a limit of five.
+/// Returns Keycloak's default policy with a limit of five.
 pub fn five_attempts() -> AttemptPolicy {
     AttemptPolicy {
         failure_factor: 5,

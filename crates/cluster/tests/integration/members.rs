@@ -1,4 +1,4 @@
-//! How a cluster comes about, and how its members come and go.
+//! Cluster formation and membership changes.
 
 mod lab;
 
@@ -15,14 +15,14 @@ use lab::{Lab, copy, eventually, voters};
 
 use crate::common::{self, CODE, sign_in};
 
-/// Three nodes that serve.
+/// Starts three nodes and waits until they are ready.
 async fn three() -> Lab {
     let mut lab = Lab::new(3);
     lab.start_all(&[0, 1, 2]).await;
     lab
 }
 
-/// How often three nodes are started at once; the long form is for releases.
+/// Returns the number of simultaneous starts to test. Releases use a larger number.
 fn formations() -> usize {
     std::env::var("KEYRAFT_TEST_FORMATIONS").ok().and_then(|count| count.parse().ok()).unwrap_or(5)
 }
@@ -96,7 +96,7 @@ async fn a_node_with_a_new_disk_takes_its_earlier_place_under_a_new_id() {
     let id =
         |nodes: &[keyraft_cluster::Node]| nodes.iter().find(|node| node.name == "k-2").map(|node| node.id);
     let votes = |status: &keyraft_cluster::Status| {
-        // An id is never used for two disks. The old one counts until its silence is noticed.
+        // An ID is never used for two disks. The old one counts until it is detected as unresponsive.
         status.can_lose == 1 && status.nodes.len() == 3 && id(&status.nodes) > id(&before)
     };
     let status = lab.until(0, "the new disk votes", votes).await;
@@ -121,7 +121,7 @@ async fn a_disk_that_was_rolled_back_is_fenced_by_the_database_and_by_its_peers(
         copy(&copy_of, &lab.nodes[2].dir);
         lab.database.go_away(database_is_away);
         if database_is_away {
-            // Its peers will not talk to it, so it never hears from a leader.
+            // Its peers reject it, so it never hears from a leader.
             lab.start(2).await.unwrap();
             tokio::time::sleep(Duration::from_secs(4)).await;
             assert!(lab.cluster(2).unready().is_some());
@@ -189,7 +189,7 @@ async fn without_a_file_a_long_silence_takes_five_to_three_and_three_stay() {
         lab.until(0, "three are left", |status| status.nodes.len() == 3 && status.can_lose == 1).await;
     assert_eq!(voters(&status), ["k-0", "k-1", "k-2"]);
 
-    // Of three nobody is forgotten, however long he is silent: two could lose none.
+    // None of three voters is removed, however long it is down, because two voters tolerate no failure.
     lab.stop(2).await;
     tokio::time::sleep(lab.remove_after + Duration::from_secs(2)).await;
     assert_eq!(voters(&lab.status(0).await).len(), 3);
@@ -297,7 +297,7 @@ async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     sign_in(lab.cluster(0), &"bob".into(), None).await;
     let fenced = lab.start(1).await;
     assert!(matches!(&fenced, Err(Error::Fenced(_))), "{fenced:?}");
-    // Without the database its peer tells it.
+    // Without the database, it learns the new epoch from its peer.
     lab.database.go_away(true);
     lab.start(1).await.unwrap();
     eventually("a peer of a higher epoch fences it", async || match lab.cluster(1).unready() {
@@ -317,7 +317,7 @@ async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     assert_eq!((voters(&status).len(), status.epoch), (3, 2));
 }
 
-/// What a node says first after a start: whoever asks at once must not get the state of a log that is half applied.
+/// Returns a node's first view after a start, which must not show a partially applied log.
 async fn first_view(cluster: &keyraft_cluster::Cluster) -> keyraft_cluster::View {
     loop {
         match cluster.view().await {

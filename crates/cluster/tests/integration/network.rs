@@ -1,4 +1,4 @@
-//! Three nodes over TLS: what one is told all know, and one may go.
+//! Three nodes over TLS: writes are replicated to all, and one may fail.
 
 use std::time::{Duration, Instant};
 
@@ -36,7 +36,7 @@ async fn the_leader_dies_and_a_code_is_still_redeemed_once() {
     let session = sign_in(nodes.node(leader), &alice(), Some(CODE)).await;
 
     nodes.kill(leader);
-    // Whoever has no answer asks again, and could not tell his own redemption from another's.
+    // A client without a response retries, and could not distinguish its own redemption from another's.
     nodes.leader().await;
     let others = nodes.running();
     let first = persist(nodes.node(others[0]), redeem(&session.sid, CODE)).await;
@@ -84,7 +84,7 @@ async fn without_a_majority_nothing_is_answered_and_nothing_is_believed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_stops_in_order_hands_over_and_nobody_waits() {
     let mut nodes = Nodes::start_with(3, |settings| {
-        // So slow that only a transfer can explain what is seen.
+        // Timeouts so long that only a transfer can explain the result.
         settings.timing = Timing {
             heartbeat: Duration::from_millis(300),
             election_min: Duration::from_secs(4),
@@ -124,7 +124,7 @@ async fn a_node_that_was_away_for_long_gets_a_snapshot() {
     for _ in 0..200 {
         last = Some(sign_in(nodes.node(leader), &alice(), None).await);
     }
-    // With no more than ten entries kept behind it, what the other needs next is in no log.
+    // Only ten entries are retained before the snapshot, so no log has the entries that the lagging node needs.
     let is_beyond = |nodes: &Nodes| nodes.node(leader).metrics().snapshot > applied + 100;
     nodes.until("a snapshot is there", is_beyond).await;
 

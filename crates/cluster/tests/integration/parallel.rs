@@ -1,4 +1,4 @@
-//! Many at once: what may happen once happens once, and limits hold.
+//! Concurrent requests: single-use operations succeed once, and limits hold.
 
 use std::future::Future;
 
@@ -14,7 +14,7 @@ use keyraft_model::{DurationMs, UserId};
 
 use crate::common::{CODE, Folder, alice, at_shop, five_attempts, lab, redeem, shop, sign_in, start};
 
-/// Runs so many of a thing at once and returns what each came to.
+/// Runs `count` tasks concurrently and returns their results.
 async fn at_once<T, F>(count: u64, thing: impl Fn(u64) -> F) -> Vec<T>
 where
     T: Send + 'static,
@@ -102,7 +102,7 @@ async fn settle(cluster: &Cluster, attempt: u64, outcome: AttemptOutcome) -> Loc
     }
 }
 
-/// Asks until there is a decision, as whoever verifies a password does; says whether it was looked at.
+/// Retries a reservation until it is decided, as a password check does. Returns whether the password would be checked.
 async fn attempt(cluster: Cluster, number: u64, outcome: AttemptOutcome) -> bool {
     loop {
         match reserve(&cluster, number).await {
@@ -229,7 +229,7 @@ async fn what_no_caller_may_propose_is_refused_before_the_log() {
 async fn reading_writes_nothing() {
     let folder = Folder::new();
     let cluster = folder.open().await;
-    // What was written before may still be on its way into the state: only what is written counts.
+    // Earlier writes may still be being applied; only new writes count.
     let written = |cluster: &Cluster| (cluster.metrics().last_log, cluster.metrics().entries);
     let before = written(&cluster);
 

@@ -1,4 +1,4 @@
-//! What survives a process that is killed, and what does not pass for whole.
+//! Durability when the process is killed, and the detection of corrupt files.
 
 use std::{
     fs,
@@ -17,7 +17,8 @@ use keyraft_cluster::{
 
 use crate::common::{self, CODE, Folder, HOUR, alice, five_attempts, lab, redeem, sign_in};
 
-/// Writes until it is killed: the process that the tests below start. Each line it prints was answered first.
+/// The child process of the tests below, which writes until it is killed. It prints a line only after the write is
+/// acknowledged.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run by the tests of this file as a process of its own"]
 async fn child() {
@@ -48,7 +49,7 @@ async fn child() {
             Err(_) => {}
         }
     }
-    // Its disk takes nothing any more. It says so, and answers nobody.
+    // The disk is full. The node reports that it has stopped and serves nothing.
     for _ in 0..3 {
         assert!(matches!(cluster.write(take()).await, Err(Error::Stopped)));
         assert!(matches!(cluster.view().await, Err(Error::Stopped)));
@@ -83,12 +84,12 @@ fn take() -> Command {
     Command::TakeOnce { key, lifespan: HOUR }
 }
 
-/// The session that a line of the child's tells of.
+/// Parses the session ID from a line of the child's output.
 fn sid_of(line: &str) -> Option<String> {
     line.split_once("sid ").map(|(_, sid)| sid.to_owned())
 }
 
-/// Starts the child in a folder, lets it answer `lines` sign-ins, and kills it as it goes on writing.
+/// Starts the child in a folder, waits for `lines` acknowledged sign-ins, and kills it while it is writing.
 fn killed_after(dir: &Path, lines: usize) -> Vec<String> {
     let mut child: Child = Process::new(std::env::current_exe().unwrap())
         .args(["--exact", "survival::child", "--ignored", "--nocapture"])
@@ -120,7 +121,7 @@ async fn whoever_was_signed_in_is_signed_in_after_a_kill() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_that_takes_no_more_stops_the_node_and_loses_nothing_that_was_answered() {
-    // No file of the child grows beyond so many blocks of 512 bytes: to a write that is as good as a full disk.
+    // Limits the child's file size in blocks of 512 bytes, which has the same effect on writes as a full disk.
     const LIMITED: &str =
         "trap '' XFSZ; ulimit -f 800; exec \"$0\" --exact survival::child --ignored --nocapture";
     let folder = Folder::new();
@@ -180,13 +181,13 @@ async fn saved(folder: &Folder) {
     cluster.shutdown().await.unwrap();
 }
 
-/// The newest file of the log.
+/// Returns the newest log file.
 fn last_log_file(dir: &Path) -> PathBuf {
     let files = fs::read_dir(dir.join("log")).unwrap().map(|entry| entry.unwrap().path());
     files.filter(|path| path.extension().is_some_and(|kind| kind == "wal")).max().unwrap()
 }
 
-/// What the newest file of the log holds; behind it are zeros.
+/// Returns the contents of the newest log file without the trailing zeros.
 fn log_bytes(dir: &Path) -> Vec<u8> {
     let mut bytes = fs::read(last_log_file(dir)).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap();

@@ -1,4 +1,4 @@
-//! Where am I signed in, and how do I end it elsewhere.
+//! The page that lists a user's sessions and signs out other devices.
 
 use std::collections::HashSet;
 
@@ -24,7 +24,7 @@ use super::{
     rest::{MANAGES, READS_PROFILE},
 };
 
-/// More sessions than anybody can look at: the rest is ended by "Sign out all others".
+/// The maximum number of sessions shown. "Sign out all others" also ends the rest.
 const SHOWN: usize = 50;
 
 /// `GET /realms/{realm}/account/devices`.
@@ -65,7 +65,7 @@ pub(super) async fn sign_out(
         let path = call.origin.realm_path(&visitor.realm.realm);
         page::redirect(StatusCode::SEE_OTHER, &format!("{path}/account{DEVICES}{done}"))
     };
-    // A form that another site made, or that is older than this session, changes nothing.
+    // CSRF protection: ignores a form from another site or from an earlier session.
     if !csrf::matches(&visitor.identity.state_checker, form.get(csrf::FIELD)) {
         return back("");
     }
@@ -79,7 +79,7 @@ pub(super) async fn sign_out(
     }
 }
 
-/// Ends the person's other sessions whose id is chosen, tells their applications, and says how many those were.
+/// Ends the chosen sessions other than the current one, notifies their clients and returns their number.
 async fn end(
     core: &Core,
     call: &Call,
@@ -107,7 +107,7 @@ async fn end(
 async fn page(core: &Core, visitor: &Visitor, call: &Call) -> Result<Page, Error> {
     let own = &visitor.identity.session;
     let mut sessions = core.list_user_sessions(&visitor.actor, &visitor.realm, &own.user, ALL_KINDS).await?;
-    // An offline session has the handle of the session that it came from: they are one device.
+    // An offline session shares the id of the session that it came from, so both are one device.
     let mut seen = HashSet::new();
     sessions.retain(|session| seen.insert(session.sid.clone()));
     sessions.sort_by_key(|session| (session.sid != own.sid, std::cmp::Reverse(session.last_use)));
@@ -156,12 +156,12 @@ async fn shown(core: &Core, visitor: &Visitor, session: &UserSession) -> Result<
     })
 }
 
-/// What a form calls a session: a part of a digest of its handle.
+/// Returns the id of a session in forms: a truncated digest of the session id.
 fn name_of(sid: &str) -> String {
     identity::shadow(sid).chars().take(22).collect()
 }
 
 fn unavailable(call: &Call, error: &Error) -> Response {
-    tracing::error!(%error, "the devices of a user were not read or ended");
+    tracing::error!(%error, "failed to list or end a user's sessions");
     failure::internal(&call.headers, Some(call.id))
 }

@@ -1,4 +1,4 @@
-//! Lets the person who is signed in on this browser in, and sends everybody else to sign in.
+//! Authenticates the user of an account page by the identity cookie, or redirects to the login page.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use keyraft_web::{CookieJar, Fields, Frame, Messages, RequestId, RequestOrigin, 
 use super::pages::{Bar, Tab};
 use super::{ACCOUNT, SWITCHED_OFF};
 
-/// The client whose sign-in opens the account pages.
+/// The client that the account pages sign in to.
 const CLIENT: &str = "account-console";
 
 /// A request for an account page.
@@ -30,7 +30,7 @@ pub(super) struct Call {
     pub(super) headers: HeaderMap,
 }
 
-/// Whoever is signed in.
+/// The signed-in user of an account page.
 pub(super) struct Visitor {
     pub(super) realm: Arc<RealmView>,
     pub(super) identity: Identity,
@@ -42,8 +42,8 @@ pub(super) struct Visitor {
 }
 
 impl Visitor {
-    /// The person behind a request for the page `here` (empty, or `/devices`), who must hold one of these roles of
-    /// the client `account`. The error is the answer.
+    /// Authenticates a request for the page `here` (empty or `/devices`). The user must have one of these roles of the
+    /// `account` client. The error is the response to send.
     pub(super) async fn enter(
         core: &Core,
         call: &Call,
@@ -51,7 +51,7 @@ impl Visitor {
         one_of: &[&str],
     ) -> Result<Self, Box<Response>> {
         let unavailable = |error: &Error| {
-            tracing::error!(%error, "an account page was not served");
+            tracing::error!(%error, "failed to serve an account page");
             Box::new(failure::internal(&call.headers, Some(call.id)))
         };
         let realm = core.realm(&call.realm).await.map_err(|error| unavailable(&error))?;
@@ -79,7 +79,7 @@ impl Visitor {
             }));
         };
         if came_back {
-            // Takes the code out of the address; it is never redeemed and dies by itself.
+            // Removes the authorization code from the URL; it is never redeemed and expires.
             return Err(Box::new(page::redirect(StatusCode::FOUND, &format!("{home}{here}"))));
         }
         let user = core.user(&realm, &identity.session.user).await.map_err(|error| unavailable(&error))?;
@@ -97,12 +97,12 @@ impl Visitor {
         Ok(Self { realm, identity, user, actor, t, root, home })
     }
 
-    /// What stands around the page.
+    /// Returns the page layout.
     pub(super) fn frame(&self) -> Frame<'_> {
         Frame::new(&self.t, self.realm.realm.title(), &self.root)
     }
 
-    /// The bar, with the page `here` marked.
+    /// Returns the navigation bar with the page `here` selected.
     pub(super) fn bar(&self, here: &str) -> Bar {
         let tab = |key: &str, path: &str| Tab {
             text: self.t.get(key).into_owned(),
@@ -117,7 +117,7 @@ impl Visitor {
         }
     }
 
-    /// What to call the person.
+    /// Returns the user's display name.
     pub(super) fn person(&self) -> &str {
         let email = self
             .user
@@ -133,23 +133,23 @@ impl Visitor {
         self.realm.profile().may_view(attribute, Editor::User)
     }
 
-    /// The token of this session's forms.
+    /// Returns the CSRF token for this session's forms.
     pub(super) fn token(&self) -> String {
         csrf::token(&self.identity.state_checker)
     }
 }
 
-/// Sends a browser to sign in, and back to the page `here`.
+/// Redirects to the login page, returning to the page `here`.
 fn sign_in(issuer: &str, here: &str) -> Response {
     page::redirect(StatusCode::FOUND, &sign_in_address(issuer, here))
 }
 
-/// Where a person changes his password, and comes back to the page `here`.
+/// Returns the URL that changes the password and then returns to the page `here`.
 pub(crate) fn password_address(issuer: &str, here: &str) -> String {
     sign_in_address(issuer, here) + "&kc_action=UPDATE_PASSWORD"
 }
 
-/// The challenge is random and its verifier nobody's: the code that comes back cannot be redeemed at all.
+/// Returns the login URL. The PKCE challenge is random and has no verifier, so the code cannot be redeemed.
 fn sign_in_address(issuer: &str, here: &str) -> String {
     let back = format!("{issuer}/account{}", if here.is_empty() { "/" } else { here });
     format!(

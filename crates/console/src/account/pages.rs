@@ -1,100 +1,100 @@
-//! What the account pages show.
+//! The templates of the account pages and their data.
 
 use askama::Template;
 use keyraft_web::{Frame, Messages, Notice};
 
-/// One of the account's pages in the bar.
+/// An entry of the navigation bar.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tab {
-    /// What it is called.
+    /// The label.
     pub text: String,
-    /// Where it is.
+    /// The link target.
     pub href: String,
-    /// Whether it is the one that is shown.
+    /// Whether it is the current page.
     pub current: bool,
 }
 
-/// The bar above every account page.
+/// The navigation bar above every account page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bar {
-    /// Who is signed in.
+    /// The display name of the signed-in user.
     pub person: String,
-    /// Where to sign out: a page that asks first.
+    /// The URL of the logout confirmation page.
     pub sign_out: String,
     /// The pages.
     pub tabs: Vec<Tab>,
 }
 
-/// How sure a fact is.
+/// The verification status of a profile field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct State {
-    /// In words.
+    /// The label.
     pub text: String,
-    /// Whether all is well with it.
+    /// Whether it is verified.
     pub good: bool,
 }
 
-/// Something that is known about the person.
+/// A field of the user's profile.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fact {
-    /// What it is.
+    /// The label.
     pub name: String,
-    /// Its value; empty when it is not known.
+    /// The value; empty if it is not set.
     pub value: String,
-    /// How sure it is, where that matters.
+    /// The verification status, if the field has one.
     pub state: Option<State>,
 }
 
-/// Who am I.
+/// The profile page.
 #[derive(Debug, Template)]
 #[template(path = "account/profile.html")]
 pub struct ProfilePage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// The bar.
+    /// The navigation bar.
     pub bar: &'a Bar,
-    /// What is known, in the order of the realm's user profile.
+    /// The fields, in the order of the realm's user profile.
     pub facts: &'a [Fact],
 }
 
-/// One session of the person, as the device it runs on.
+/// A user session, shown as the device that it runs on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Device {
-    /// A digest of the session's handle: enough to name it, useless to anyone who reads it.
+    /// A digest of the session id, which identifies the session without revealing its id.
     pub id: String,
-    /// Browser and system, as far as they said what they are.
+    /// The browser and operating system, as reported by the user agent.
     pub name: String,
-    /// The address it signed in from.
+    /// The IP address of the login.
     pub address: String,
-    /// When it signed in.
+    /// The time of the login.
     pub since: String,
-    /// When it was last used.
+    /// The time of the last use.
     pub used: String,
     /// The applications that it uses.
     pub applications: String,
-    /// Whether it is the one that asks.
+    /// Whether it is the session of this request.
     pub current: bool,
 }
 
-/// Where am I signed in.
+/// The devices page.
 #[derive(Debug, Template)]
 #[template(path = "account/devices.html")]
 pub struct DevicesPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// The bar.
+    /// The navigation bar.
     pub bar: &'a Bar,
-    /// What was just done.
+    /// The result of the previous action.
     pub notice: Option<Notice<'a>>,
     /// The devices, this one first.
     pub devices: &'a [Device],
-    /// Where the password is changed.
+    /// The URL for changing the password.
     pub password: &'a str,
-    /// The token that every form carries.
+    /// The CSRF token.
     pub token: &'a str,
 }
 
@@ -108,13 +108,13 @@ impl DevicesPage<'_> {
 #[derive(Debug, Template)]
 #[template(path = "account/welcome.html")]
 pub struct WelcomePage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page; its realm is the one that is spoken of.
+    /// The page layout, for the realm that the page describes.
     pub frame: &'a Frame<'a>,
     /// The realm's issuer.
     pub issuer: &'a str,
-    /// Where the account pages are.
+    /// The URL of the account pages.
     pub account: &'a str,
 }
 

@@ -1,4 +1,4 @@
-//! Who am I.
+//! The profile page.
 
 use axum::body::Bytes;
 use axum::extract::{Path, State};
@@ -12,7 +12,7 @@ use super::door::{Call, Visitor};
 use super::pages::{Fact, ProfilePage, State as Sure};
 use super::rest::{self, Ask, READS_PROFILE};
 
-/// `GET /realms/{realm}/account`: the page for people, the account API for machines.
+/// `GET /realms/{realm}/account`: the profile page, or the account API for JSON requests.
 pub(super) async fn show(
     State(oidc): State<Oidc>,
     Path(realm): Path<String>,

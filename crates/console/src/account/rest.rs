@@ -1,8 +1,8 @@
-//! The account REST API: what browser libraries and an application's own account pages ask about a person.
+//! The account REST API, used by browser libraries and by applications' own account pages.
 //!
-//! Whoever presents an access token of this realm speaks for the person that it names, as far as he holds roles of
-//! the client `account` and the client that got the token may carry them. As in the admin API, roles are what is
-//! stored now; the token must be addressed to `account`. Paths, bodies and statuses are Keycloak's.
+//! An access token of this realm acts for its user, limited to the user's roles of the `account` client that are in the
+//! scope of the token's client. As in the admin API, the currently stored roles count. The token's audience must
+//! include `account`. Paths, bodies and statuses are Keycloak's.
 
 mod applications;
 mod credentials;
@@ -22,10 +22,10 @@ use serde_json::{Value, json};
 
 use super::{ACCOUNT, SWITCHED_OFF};
 
-/// Methods as preflights list them.
+/// The methods that a CORS preflight response allows.
 const METHODS: &str = "HEAD, DELETE, POST, GET, OPTIONS, PUT";
 
-/// Who may, by roles of the client `account`; one of them is enough.
+/// The roles of the `account` client that allow an operation; any one is sufficient.
 pub(super) const READS_PROFILE: &[&str] = &["manage-account", "view-profile"];
 pub(super) const MANAGES: &[&str] = &["manage-account"];
 const READS_APPLICATIONS: &[&str] = &["manage-account", "view-applications"];
@@ -36,7 +36,7 @@ const READS_GROUPS: &[&str] = &["manage-account", "view-groups"];
 /// A request for the API.
 pub(super) struct Ask {
     pub(super) realm: String,
-    /// What follows `account/`.
+    /// The path after `account/`.
     pub(super) rest: String,
     pub(super) method: Method,
     pub(super) uri: Uri,
@@ -46,7 +46,7 @@ pub(super) struct Ask {
     pub(super) body: Bytes,
 }
 
-/// A request that was let in.
+/// An authenticated request.
 struct Call {
     core: Core,
     bearer: Bearer,
@@ -56,7 +56,7 @@ struct Call {
     ask: Ask,
 }
 
-/// An answer, and whether it says `Cache-Control: no-cache`, which the original does not say everywhere.
+/// A successful response. The variants also select `Cache-Control: no-cache`, which Keycloak does not always send.
 enum Reply {
     Json(Value),
     UncachedJson(Value),
@@ -64,13 +64,13 @@ enum Reply {
     UncachedNothing,
 }
 
-/// What is not answered.
+/// An error response.
 enum Refusal {
     /// A status with `{"error": …}`.
     Plain(StatusCode, String),
-    /// A status with a body of its own.
+    /// A status with a custom body.
     Body(StatusCode, Value),
-    /// It cannot be known now.
+    /// An error from `core`.
     Failure(Error),
 }
 
@@ -92,7 +92,7 @@ impl Refusal {
 }
 
 impl Call {
-    /// Records what the person did. The event's client is `account`, as in Keycloak.
+    /// Emits an event for the user's action. The event's client is `account`, as in Keycloak.
     fn event(&self, kind: EventType, details: &[(&str, &str)]) {
         self.core.events.emit(&Event {
             kind: kind.to_string(),
@@ -105,14 +105,14 @@ impl Call {
         });
     }
 
-    /// Refuses who holds none of these roles.
+    /// Rejects a caller who has none of these roles.
     fn require(&self, one_of: &[&str]) -> Result<(), Refusal> {
         let may = self.roles.iter().any(|role| one_of.contains(&role.as_str()));
         if may { Ok(()) } else { Err(Refusal::status(StatusCode::FORBIDDEN)) }
     }
 }
 
-/// Answers a request.
+/// Handles a request.
 pub(super) async fn serve(oidc: &Oidc, ask: Ask) -> Response {
     if ask.method == Method::OPTIONS {
         return bearer::preflight(&ask.headers, METHODS);
@@ -153,7 +153,7 @@ async fn enter(oidc: &Oidc, ask: Ask) -> Result<Call, Refusal> {
         }
         Err(BearerError::Failure(error)) => return Err(error.into()),
     };
-    // A token of another realm speaks of nobody here; a service account has no person behind it.
+    // Rejects tokens of other realms and of service accounts.
     if bearer.realm.realm.id != realm.realm.id || bearer.user.user.service_account_client.is_some() {
         return Err(unauthorized());
     }
@@ -169,7 +169,7 @@ async fn enter(oidc: &Oidc, ask: Ask) -> Result<Call, Refusal> {
     let held = roles.iter().filter_map(|id| realm.roles.find(id));
     let of_account = held.filter(|role| role.client.as_ref() == Some(&account.client.id));
     let roles: Vec<String> = of_account.map(|role| role.name.clone()).collect();
-    // A service that was handed a token for itself must not manage the account with it.
+    // A service that received a token for its own audience must not manage the account with it.
     if roles.is_empty() || !Box::pin(bearer.is_for(oidc, &ask.origin, ACCOUNT)).await? {
         return Err(unauthorized());
     }
@@ -198,7 +198,7 @@ async fn route(call: &Call) -> Result<Reply, Refusal> {
         ("GET" | "HEAD", ["applications", id, "consent"]) => applications::consent(call, id).await,
         ("POST" | "PUT", ["applications", id, "consent"]) => applications::grant(call, id).await,
         ("DELETE", ["applications", id, "consent"]) => applications::revoke(call, id).await,
-        // No user has an identity of a provider: there are no providers in this release.
+        // Always empty: this release has no login through identity providers.
         ("GET" | "HEAD", ["linked-accounts"]) => {
             call.require(READS_PROFILE)?;
             Ok(Reply::UncachedJson(json!([])))
@@ -239,7 +239,7 @@ fn refuse(refusal: Refusal) -> Response {
         Refusal::Plain(status, error) => (status, json!({ "error": error })),
         Refusal::Body(status, body) => (status, body),
         Refusal::Failure(error) => {
-            tracing::error!(%error, "the account API could not answer");
+            tracing::error!(%error, "account API request failed");
             let unavailable = matches!(error, Error::Unavailable(_) | Error::Busy);
             let status =
                 if unavailable { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::INTERNAL_SERVER_ERROR };

@@ -12,7 +12,7 @@ use keyraft_model::UnixMs;
 use quick_cache::sync::Cache;
 
 use super::{Action, Request, counters::Counter, note_refusal, settings::Limit};
-use crate::{Core, Error, RealmView, attempts, proof::Proof};
+use crate::{Core, Error, RealmView, attempts, credential_check::Proof};
 
 /// The most failed passwords that a node remembers.
 const REMEMBERED: usize = 10_000;
@@ -77,10 +77,10 @@ impl Core {
     ) -> Result<Proof, Error> {
         let Some(login) = login else { return Ok(proof) };
         // Boxed to keep the futures of all logins small.
-        if Box::pin(self.is_within_limit(&login, matches!(proof, Proof::Right(_)))).await? {
+        if Box::pin(self.is_within_limit(&login, matches!(proof, Proof::Valid(_)))).await? {
             return Ok(proof);
         }
-        if let Proof::Right(attempt) = proof {
+        if let Proof::Valid(attempt) = proof {
             Box::pin(attempts::settle(&self.sessions, attempt.reservation, AttemptOutcome::Released, ""))
                 .await?;
         }
@@ -95,7 +95,7 @@ impl Core {
             return Ok(!self.abuse_counters.is_full_in_turn(view, counter).await);
         }
         let is_admitted = self.abuse_counters.count(&self.sessions, view, counter).await?;
-        // Only what was paid for: the refused guesses of a burst could otherwise be repeated for free.
+        // Remember only counted failures: the refused guesses of a burst could otherwise be repeated for free.
         if is_admitted && let Some(key) = *password {
             recent.insert(key, view.now().plus(counter.window()));
         }

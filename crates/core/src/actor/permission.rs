@@ -29,7 +29,7 @@ pub enum AdminRole {
 }
 
 impl AdminRole {
-    /// All of them.
+    /// Returns all operations.
     pub const ALL: [Self; 22] = [
         Self::RealmAdmin,
         Self::CreateClient,

@@ -1,4 +1,4 @@
-//! What a provider must be before it is kept, with Keycloak's sentences.
+//! Validates identity providers, with Keycloak's error messages.
 
 use std::net::IpAddr;
 
@@ -11,10 +11,10 @@ use crate::{
     overlay::{fits, invalid},
 };
 
-/// Characters that no alias has: it stands in addresses.
+/// Characters that an alias must not contain, because it appears in URLs.
 const RESERVED: &str = ":/?#@!$&()*+,;=[]\\";
 
-/// URLs in a configuration, and what Keycloak calls them.
+/// The configuration keys that hold URLs, with their names in Keycloak's messages.
 const URLS: [(&str, &str); 8] = [
     ("authorizationUrl", "authorization_url"),
     ("tokenUrl", "token_url"),
@@ -26,7 +26,7 @@ const URLS: [(&str, &str); 8] = [
     ("singleLogoutServiceUrl", "singleLogoutServiceUrl"),
 ];
 
-/// The issuer of a kind, where no other is given; Google has no other.
+/// Returns the default issuer of a provider type. Google allows no other.
 pub(super) fn usual_issuer(kind: &str) -> Option<&'static str> {
     match kind {
         "google" => Some("https://accounts.google.com"),
@@ -35,7 +35,7 @@ pub(super) fn usual_issuer(kind: &str) -> Option<&'static str> {
     }
 }
 
-/// Why an alias cannot stand in an address; `None`: it can.
+/// Returns the reason why an alias cannot appear in a URL, or `None` if it can.
 pub(crate) fn unaddressable(alias: &str) -> Option<String> {
     if alias.contains(char::is_whitespace) {
         return Some("Empty Space not allowed.".to_owned());
@@ -44,10 +44,10 @@ pub(crate) fn unaddressable(alias: &str) -> Option<String> {
     Some(format!("Character '{reserved}' not allowed."))
 }
 
-/// Refuses a provider that breaks a rule.
+/// Validates an identity provider.
 ///
 /// # Errors
-/// [`Error::Invalid`]; [`Error::Internal`] for a flow that is not there.
+/// [`Error::Invalid`]; [`Error::Internal`] for an unknown flow.
 pub(super) fn all(
     view: &RealmView,
     input: &IdentityProviderInput,
@@ -100,7 +100,7 @@ fn url(view: &RealmView, address: &str, called: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Whether a host is on this machine or a private network, by its address.
+/// Whether a host is `localhost` or a loopback or private IP address.
 fn is_near(host: &Host<&str>) -> bool {
     let address = match host {
         Host::Domain(name) => return *name == "localhost",

@@ -1,4 +1,4 @@
-//! A provider's configuration from its discovery document (OpenID Connect Discovery 1.0 section 3).
+//! Derives an identity provider's configuration from its discovery document (OpenID Connect Discovery 1.0 section 3).
 
 use keyraft_model::Rest;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use crate::{
     overlay::invalid,
 };
 
-/// Members of the document, and where they stand in a configuration.
+/// The document's fields and their configuration keys.
 const MEMBERS: [(&str, &str); 7] = [
     ("userinfo_endpoint", "userInfoUrl"),
     ("introspection_endpoint", "tokenIntrospectionUrl"),
@@ -55,7 +55,7 @@ pub fn parse(provider_id: &str, document: &[u8]) -> Result<Rest, Error> {
     Ok(document.as_object().map(config).unwrap_or_default())
 }
 
-/// What a document says, as Keycloak's configuration.
+/// Converts a discovery document to Keycloak's configuration keys.
 fn config(document: &Rest) -> Rest {
     let mut config = Rest::new();
     for (from, to) in MEMBERS {

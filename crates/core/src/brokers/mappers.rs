@@ -1,4 +1,4 @@
-//! Mappers of identity providers.
+//! Identity provider mappers.
 
 use keyraft_model::{IdentityProviderMapper, Operation, Realm, ResourceType, Rest};
 
@@ -122,7 +122,7 @@ impl Core {
         .await
     }
 
-    /// Refuses a mapper that brings people a role or a group which its maker may not give.
+    /// Rejects a mapper that grants a role or group that the caller may not grant.
     pub(crate) async fn may_map_people(
         &self,
         view: &RealmView,

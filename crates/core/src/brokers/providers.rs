@@ -1,35 +1,35 @@
-//! The kinds of providers and of their mappers that Keycloak has.
+//! Keycloak's identity provider types and their mapper types.
 
 use std::sync::LazyLock;
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// A kind of provider.
+/// An identity provider type.
 #[derive(Debug, Deserialize)]
 pub struct Provider {
-    /// Its id.
+    /// The provider id.
     pub id: String,
-    /// What people call it.
+    /// The display name.
     pub name: String,
-    /// What it can be used for.
+    /// The supported uses.
     pub types: Vec<String>,
-    /// Ids of the mappers that it can have.
+    /// The ids of the compatible mapper types.
     pub mappers: Vec<String>,
-    /// What it is configured with beside what all are.
+    /// The configuration properties beyond the common ones.
     pub properties: Vec<Map<String, Value>>,
 }
 
-/// A kind of mapper.
+/// A mapper type.
 #[derive(Debug, Deserialize)]
 pub struct MapperType {
-    /// Its id.
+    /// The provider id.
     pub id: String,
-    /// What people call it.
+    /// The display name.
     pub name: String,
-    /// Which others it stands with.
+    /// The category that it is listed under.
     pub category: String,
-    /// What it is configured with.
+    /// The configuration properties.
     pub properties: Vec<Map<String, Value>>,
 }
 
@@ -41,25 +41,25 @@ struct Kinds {
 
 static KINDS: LazyLock<Kinds> = LazyLock::new(|| {
     serde_json::from_str(include_str!("providers.json"))
-        .expect("the file is part of this program; a test reads it")
+        .expect("the embedded file is validated by a test")
 });
 
-/// Every kind of provider.
+/// Returns all identity provider types.
 pub fn providers() -> &'static [Provider] {
     &KINDS.providers
 }
 
-/// Every kind of mapper.
+/// Returns all mapper types.
 pub fn mapper_types() -> &'static [MapperType] {
     &KINDS.mappers
 }
 
-/// The kind of provider of that id.
+/// Returns the identity provider type with that id.
 pub fn provider(id: &str) -> Option<&'static Provider> {
     KINDS.providers.iter().find(|provider| provider.id == id)
 }
 
-/// The kind of mapper of that id.
+/// Returns the mapper type with that id.
 pub fn mapper_type(id: &str) -> Option<&'static MapperType> {
     KINDS.mappers.iter().find(|mapper| mapper.id == id)
 }

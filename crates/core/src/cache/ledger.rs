@@ -1,4 +1,4 @@
-//! What the log says of changed entities, and whether a copy may still be believed.
+//! Decides from the changes in the Raft log whether a cache entry is still current.
 
 use std::{
     fmt,
@@ -8,39 +8,39 @@ use std::{
 use keyraft_model::RealmId;
 use keyraft_store::changes::Kind;
 
-/// The changes that the log remembers: the newest 100,000, numbered as they were applied here.
+/// The newest 100,000 entity changes in the Raft log, numbered in the order in which they were applied.
 pub(crate) trait Ledger: Send + Sync + fmt::Debug {
-    /// The number of the last change.
+    /// Returns the number of the last change.
     fn seq(&self) -> u64;
-    /// The highest number that is remembered no more: what was read before it cannot be compared.
+    /// Returns the highest change number that was evicted. An entry read before it cannot be validated.
     fn forgotten(&self) -> u64;
-    /// The last change of an entity.
+    /// Returns the last change of an entity.
     fn of(&self, kind: Kind, realm: &RealmId, entity: &str) -> Option<Changed>;
-    /// Which log it is: numbers of another one mean nothing.
+    /// Returns the cluster epoch. Change numbers of different epochs are not comparable.
     fn epoch(&self) -> u64;
 }
 
-/// The last change of an entity.
+/// Returns the last change of an entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Changed {
-    /// The lowest version that is right.
+    /// The lowest version that is current.
     pub(crate) ver: i64,
     /// The number of the change.
     pub(crate) seq: u64,
 }
 
-/// No change has this number.
+/// A number that no change has.
 const NEVER: u64 = u64::MAX;
 
-/// A copy's own word on how new it is.
+/// The version of a cache entry and the time at which it was read.
 #[derive(Debug)]
 pub(crate) struct Stamp {
     /// The version of the row.
     pub(crate) ver: i64,
-    /// The number of the last change that was applied when its read began: it shows that one and all before,
-    /// because a change is told only after COMMIT.
+    /// The number of the last change applied when the read began. The entry includes that change and all earlier ones,
+    /// because a change is published only after COMMIT.
     pub(crate) as_of: u64,
-    /// Found right at this number.
+    /// The change number at which the entry was last found current.
     checked: AtomicU64,
 }
 
@@ -49,12 +49,12 @@ impl Stamp {
         Self { ver, as_of, checked: AtomicU64::new(as_of) }
     }
 
-    /// Of a copy that was read before this node may have started: nothing is known of it yet.
+    /// Creates the stamp of an entry that may predate this node's start and has not been validated yet.
     pub(crate) fn read_long_ago(ver: i64, as_of: u64) -> Self {
         Self { ver, as_of, checked: AtomicU64::new(NEVER) }
     }
 
-    /// Whether no change that this node has applied makes a copy of that entity too old.
+    /// Whether no change that this node has applied invalidates the entry.
     pub(crate) fn is_current(&self, ledger: &dyn Ledger, kind: Kind, realm: &RealmId, entity: &str) -> bool {
         let seq = ledger.seq();
         if self.checked.load(Ordering::Relaxed) == seq {
@@ -81,7 +81,7 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// A log in a test's hands.
+    /// Invalidations that a test controls.
     #[derive(Debug, Default)]
     pub(crate) struct Paper(pub(crate) Mutex<Lines>);
 
@@ -94,7 +94,7 @@ pub(crate) mod tests {
 
     impl Paper {
         pub(crate) fn note(&self, kind: Kind, entity: &str, ver: i64) {
-            let mut lines = self.0.lock().expect("no test panics with it");
+            let mut lines = self.0.lock().expect("the lock is not poisoned");
             lines.seq += 1;
             let seq = lines.seq;
             lines.of.insert((kind, entity.to_owned()), Changed { ver, seq });
@@ -103,15 +103,15 @@ pub(crate) mod tests {
 
     impl Ledger for Paper {
         fn seq(&self) -> u64 {
-            self.0.lock().expect("no test panics with it").seq
+            self.0.lock().expect("the lock is not poisoned").seq
         }
 
         fn forgotten(&self) -> u64 {
-            self.0.lock().expect("no test panics with it").forgotten
+            self.0.lock().expect("the lock is not poisoned").forgotten
         }
 
         fn of(&self, kind: Kind, _: &RealmId, entity: &str) -> Option<Changed> {
-            self.0.lock().expect("no test panics with it").of.get(&(kind, entity.to_owned())).copied()
+            self.0.lock().expect("the lock is not poisoned").of.get(&(kind, entity.to_owned())).copied()
         }
 
         fn epoch(&self) -> u64 {
@@ -153,7 +153,7 @@ pub(crate) mod tests {
         let (old, new) = (Stamp::new(1, 0), Stamp::new(1, paper.seq()));
         paper.note(Kind::User, "bob", 1);
 
-        paper.0.lock().expect("no test panics with it").forgotten = 1;
+        paper.0.lock().expect("the lock is not poisoned").forgotten = 1;
 
         assert!(!is_current(&old, &paper));
         assert!(is_current(&new, &paper));

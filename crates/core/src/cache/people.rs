@@ -1,8 +1,8 @@
-//! Users in memory: their records, their credentials, and which name means whom.
+//! Caches user records, credentials and username lookups.
 //!
-//! Records are believed as all copies are, and credentials with them: whoever writes one changes its user. Whom a name means
-//! is asked of the database at each sign-in and kept only for when it does not answer: who is known would else be told
-//! from who is not by how soon a wrong password is refused.
+//! Credentials are invalidated with their user, because writing one changes the user. Usernames are looked up in the
+//! database at each sign-in, and the cached result is used only while it is unavailable. Otherwise the response time
+//! for a wrong password would allow account enumeration.
 
 use std::sync::Arc;
 
@@ -15,10 +15,10 @@ use crate::UserRecord;
 
 type Key = (RealmId, UserId);
 
-/// Something of a user, with its word on how new it is.
+/// A cached value with its version stamp.
 type Kept<T> = Arc<(T, Stamp)>;
 
-/// Records by realm and user.
+/// The user caches, keyed by realm and user.
 #[derive(Debug)]
 pub(crate) struct People {
     records: Cache<Key, Kept<Arc<UserRecord>>>,
@@ -46,7 +46,7 @@ impl People {
         self.records.insert(key, Arc::new((Arc::clone(user), stamp)));
     }
 
-    /// The credentials of a user as they were read last, unless they changed since.
+    /// Returns a user's cached credentials, unless they have changed since.
     pub(crate) fn credentials(
         &self,
         ledger: &dyn Ledger,
@@ -58,7 +58,7 @@ impl People {
     }
 
     pub(crate) fn keep_credentials(&self, realm: &RealmId, id: &UserId, held: &[Credential], as_of: u64) {
-        // Their rows have versions of their own; that of the user is not read with them, so the lowest counts.
+        // Credential rows have their own versions, and the user's version is not read with them, so assume the lowest.
         let kept = Arc::new((held.to_vec(), Stamp::new(i64::MIN, as_of)));
         self.credentials.insert((realm.clone(), id.clone()), kept);
     }

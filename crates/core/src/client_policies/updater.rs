@@ -28,7 +28,7 @@ pub(crate) enum Source {
     InitialAccessToken,
     /// With the client's registration access token.
     RegistrationAccessToken,
-    /// Not at all.
+    /// Unauthenticated.
     Anonymous,
 }
 

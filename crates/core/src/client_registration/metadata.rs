@@ -48,9 +48,9 @@ impl Metadata {
     }
 }
 
-/// The mappers of a client whose subjects are pairwise in that sector; nothing where they are so already.
+/// Returns the mappers for pairwise subjects in this sector, or `None` if nothing changes.
 ///
-/// A mapper that is there keeps its salt: with another, everybody would be a stranger to the application.
+/// An existing mapper keeps its salt, because a new salt would change every user's subject.
 fn pairwise_mappers(current: &[ProtocolMapper], sector: Option<&str>) -> Option<Vec<ProtocolMapper>> {
     let mut mappers = current.to_vec();
     if !mappers.iter().any(|mapper| mapper.protocol_mapper == pairwise::KIND) {
@@ -68,7 +68,7 @@ fn pairwise_mappers(current: &[ProtocolMapper], sector: Option<&str>) -> Option<
     (mappers != current).then_some(mappers)
 }
 
-/// The mappers of a client whose subjects are public; nothing where they are so already.
+/// Returns the mappers for public subjects, or `None` if nothing changes.
 fn public_mappers(current: &[ProtocolMapper]) -> Option<Vec<ProtocolMapper>> {
     let mut mappers = current.to_vec();
     mappers.retain(|mapper| mapper.protocol_mapper != pairwise::KIND);

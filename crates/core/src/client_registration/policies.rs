@@ -1,7 +1,6 @@
-//! The realm's policies for applications that register themselves: components, one list for strangers and one for
-//! whoever has a token.
+//! Client registration policies: realm components, in one list for anonymous callers and one for callers with a token.
 //!
-//! A policy that is not known here refuses everybody whom it would have judged.
+//! An unknown policy rejects every request that it applies to.
 
 use std::net::IpAddr;
 
@@ -33,7 +32,7 @@ fn is_on(policy: &Component, name: &str, otherwise: bool) -> bool {
     list(policy, name).first().map_or(otherwise, |value| value.eq_ignore_ascii_case("true"))
 }
 
-/// The origins whose scripts may register and change clients.
+/// Returns the web origins that may register and update clients.
 pub fn web_origins(actor: &Actor, realm: &RealmView) -> Vec<String> {
     let introduced = match actor.registration_caller(realm) {
         Err(_) => return Vec::new(),
@@ -64,12 +63,12 @@ pub(super) async fn check(
         client.authentication_flow_binding_overrides.as_ref().filter(|flows| !flows.0.is_empty())
         && current.is_none_or(|current| !is_same(flows, &current.authentication_flow_binding_overrides))
     {
-        // How people prove who they are is not for an application to choose.
+        // A client must not choose how users authenticate.
         let sentence = "Not permitted to choose authentication flows".to_owned();
         return Err(RegistrationError::Forbidden(sentence));
     }
     let mut policies: Vec<&Component> = of(realm, introduced).collect();
-    // Whoever comes from a wrong place learns nothing of the others.
+    // Checked first, so that an untrusted host learns nothing about the other policies.
     policies.sort_by_key(|policy| policy.provider_id != "trusted-hosts");
     for policy in policies {
         let verdict = match policy.provider_id.as_str() {
@@ -112,7 +111,7 @@ fn is_same(input: &AttributesInput, stored: &Attributes) -> bool {
         && stored.iter().all(|(name, value)| input.0.get(name).and_then(Option::as_ref) == Some(value))
 }
 
-/// A stranger's clients ask people for their consent.
+/// Forces the client to require consent.
 fn consent(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
     match (client.consent_required, current) {
         (Some(false), Some(current)) if current.consent_required => {
@@ -126,7 +125,7 @@ fn consent(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
     }
 }
 
-/// A stranger's clients carry no roles but those of their scopes.
+/// Disables full scope, so that tokens carry only the roles of the client's scopes.
 fn full_scope(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
     match (client.full_scope_allowed, current) {
         (Some(true), Some(current)) if !current.full_scope_allowed => {
@@ -141,7 +140,7 @@ fn full_scope(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
     }
 }
 
-/// New clients wait for an administrator.
+/// Disables a new client until an administrator enables it.
 fn disabled(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
     match (client.enabled, current) {
         (Some(true), Some(current)) if !current.enabled => Err("Not permitted to enable client".to_owned()),
@@ -153,8 +152,8 @@ fn disabled(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
     }
 }
 
-/// Only scopes that are listed, and those that every new client gets where that is allowed. One that the client has
-/// already may stay.
+/// Allows only listed scopes and, if configured, the realm's default scopes. Scopes that the client already has may
+/// stay.
 fn scopes(realm: &RealmView, policy: &Component, client: &ClientInput, current: Option<&Client>) -> Verdict {
     let allowed = list(policy, "allowed-client-scopes");
     let by_default = is_on(policy, "allow-default-scopes", true);
@@ -172,7 +171,7 @@ fn scopes(realm: &RealmView, policy: &Component, client: &ClientInput, current: 
     if wanted.all(is_allowed) { Ok(()) } else { Err("Not permitted to use specified clientScope".to_owned()) }
 }
 
-/// Only kinds of mappers that are listed; what the client has already may stay as it is.
+/// Allows only listed mapper types. Existing mappers may stay if they are unchanged.
 fn mappers(policy: &Component, client: &ClientInput, current: Option<&Client>) -> Verdict {
     let allowed = list(policy, "allowed-protocol-mapper-types");
     let mappers = client.protocol_mappers.as_deref().unwrap_or_default().iter();
@@ -181,7 +180,7 @@ fn mappers(policy: &Component, client: &ClientInput, current: Option<&Client>) -
         .try_for_each(|mapper| unchanged(mapper, current))
 }
 
-/// An administrator who added a mapper allowed what that one says, not whatever its kind can say.
+/// Requires an existing mapper to be unchanged: the administrator approved its configuration, not its type.
 fn unchanged(mapper: &MapperInput, current: Option<&Client>) -> Verdict {
     let forbidden = || "ProtocolMapper type not allowed".to_owned();
     let current = current.ok_or_else(forbidden)?;
@@ -198,7 +197,7 @@ fn unchanged(mapper: &MapperInput, current: Option<&Client>) -> Verdict {
     }
 }
 
-/// The request comes from a trusted host, and the client's addresses lead to trusted ones.
+/// Requires the request's source and the client's URLs to be trusted hosts.
 async fn trusted_hosts(policy: &Component, from: &str, client: &ClientInput) -> Verdict {
     let hosts = list(policy, "trusted-hosts");
     if is_on(policy, "host-sending-registration-request-must-match", true) {
@@ -216,14 +215,14 @@ async fn trusted_hosts(policy: &Component, from: &str, client: &ClientInput) -> 
     let urls = [&client.root_url, &client.base_url, &client.admin_url].into_iter().flatten();
     let mut addresses: Vec<&String> =
         urls.chain(client.redirect_uris.as_deref().unwrap_or_default()).collect();
-    // `+` stands for the origins of the redirect URIs, which are judged themselves.
+    // `+` stands for the origins of the redirect URIs, which are checked anyway.
     addresses
         .extend(client.web_origins.as_deref().unwrap_or_default().iter().filter(|origin| *origin != "+"));
     let stray = addresses.iter().find(|address| {
         let host = url::Url::parse(address).ok().and_then(|url| url.host_str().map(str::to_owned));
         match host {
             Some(host) => !hosts.iter().any(|trusted| covers(trusted, &host)),
-            // Relative ones stand below the root URL, which is among them.
+            // Relative URLs resolve against the root URL, which is checked too.
             None => !address.starts_with('/'),
         }
     });
@@ -244,8 +243,8 @@ fn covers(trusted: &str, host: &str) -> bool {
     }
 }
 
-/// Whether the address is one of a trusted host. Of a domain nobody can say so without asking the caller's own name
-/// server, which is his to answer.
+/// Whether the IP address belongs to a trusted host. Wildcard domains are skipped: they would need reverse DNS, which
+/// the caller controls.
 async fn comes_from(hosts: &[String], from: IpAddr) -> bool {
     let from = from.to_canonical();
     for host in hosts.iter().filter(|host| !host.is_empty() && !host.starts_with("*.")) {

@@ -94,7 +94,7 @@ impl KeystoreInput {
 struct KeyPair<'a> {
     pkcs1: Option<&'a [u8]>,
     certificate: &'a [u8],
-    /// The passwords of the key and of the file.
+    /// Returns the key password and the store password.
     passwords: (Secret, Secret),
 }
 

@@ -1,4 +1,4 @@
-//! Levels of authentication that a client's settings name: ones that the realm's sign-in can reach.
+//! Validates that the realm's browser flow can reach the levels of authentication in a client's settings.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,13 @@ use serde_json::Value;
 use super::rules::{Judged, refuse};
 use crate::{RealmView, flows::walk};
 
-/// Which names stand for which levels; a client without such a map has its realm's.
+/// The attribute that maps ACR values to levels. A client without it uses the realm's map.
 const MAP: &str = client_attribute::ACR_LOA_MAP;
-/// The step that reaches a level, and where its configuration says which.
+/// The authenticator that sets a level, and the configuration key with that level.
 const STEP: &str = "conditional-level-of-authentication";
 const LEVEL: &str = "loa-condition-level";
 
-/// Judges a map that is none, and levels that nobody can reach, in Keycloak's sentences.
+/// Checks for a malformed map and for unreachable levels, with Keycloak's messages.
 pub(super) fn judge(realm: &RealmView, client: &Client) -> Vec<Judged> {
     let own = client.attribute(MAP).unwrap_or_default();
     let Some(own) = read(own) else {
@@ -46,7 +46,7 @@ pub(super) fn judge(realm: &RealmView, client: &Client) -> Vec<Judged> {
     judged
 }
 
-/// A map of names to levels; an empty text is an empty one, and what is no map is none.
+/// Parses a map of ACR values to levels. An empty string is an empty map; a malformed one gives `None`.
 fn read(text: &str) -> Option<BTreeMap<String, Value>> {
     if text.is_empty() {
         return Some(BTreeMap::new());
@@ -57,7 +57,7 @@ fn read(text: &str) -> Option<BTreeMap<String, Value>> {
     map.values().all(is_level).then_some(map)
 }
 
-/// The levels that a flow's steps reach, those in its sub-flows among them.
+/// Returns the levels that the executions of a flow and its sub-flows reach.
 fn levels(realm: &RealmView, flow: &Flow) -> Vec<String> {
     let steps = walk(realm, flow).into_iter().map(|step| step.execution);
     let configs = steps

@@ -1,7 +1,7 @@
-//! What a client must be before it is stored: names, protocols and URLs.
+//! Validates a client's names, protocol and URLs.
 //!
-//! URLs that browsers are sent to must not be script: an administrator of clients is not one of the people
-//! who sign in there.
+//! URLs that browsers are sent to must not run script: that would let a client administrator attack the realm's users
+//! (XSS).
 
 use keyraft_model::{Client, client_attribute};
 use url::Url;
@@ -17,7 +17,7 @@ const MAX_TEXT: usize = 255;
 /// Schemes whose URLs are script or documents of their own.
 const ILLEGAL: [&str; 3] = ["javascript", "data", "vbscript"];
 
-/// Keycloak's sentences in the order in which it tells several: by a hash, so no reason is to be looked for.
+/// The order in which Keycloak reports several errors. It is a hash order and has no meaning.
 const ORDER: [&str; 31] = [
     "Admin URL uses an illegal scheme",
     "Invalid client configuration (ACR-LOA map) for client",
@@ -52,10 +52,10 @@ const ORDER: [&str; 31] = [
     "A redirect URI uses an illegal scheme",
 ];
 
-/// One rule, kept or broken.
+/// The result of checking one rule.
 pub(super) type Judged = Result<(), Error>;
 
-/// Refuses what breaks rules, and names them all.
+/// Combines the results of several rules into one error that lists every violation.
 ///
 /// # Errors
 /// [`Error::Invalid`].
@@ -75,7 +75,7 @@ fn together(judged: impl IntoIterator<Item = Judged>) -> Judged {
     Err(invalid(field, rules.join("; ")))
 }
 
-/// Refuses a client that breaks rules, or has names that are too long.
+/// Validates a client by all rules, then checks the lengths of its names.
 ///
 /// # Errors
 /// [`Error::Invalid`].
@@ -86,7 +86,7 @@ pub(super) fn check(client: &Client, others: Vec<Judged>) -> Judged {
     names.into_iter().try_for_each(|(field, text)| fits(field, text.as_deref().unwrap_or_default(), MAX_TEXT))
 }
 
-/// Judges a client by each rule, in Keycloak's sentences.
+/// Checks each rule, with Keycloak's messages.
 fn judge(client: &Client) -> Vec<Judged> {
     let mut judged = vec![
         if client.client_id.trim().is_empty() {
@@ -186,7 +186,7 @@ fn urls(client: &Client) -> Vec<Judged> {
     judged
 }
 
-/// What stands for the server's own address in the clients that every realm has.
+/// The placeholders for the server's own URL in built-in clients.
 const PLACEHOLDERS: [&str; 2] = ["${authBaseUrl}", "${authAdminUrl}"];
 
 fn url(text: &str, name: &str, may_be_relative: bool) -> Result<(), Error> {
@@ -208,7 +208,7 @@ fn redirect(uri: &str, name: &str) -> Result<(), Error> {
     if is_illegal(uri) {
         return refuse("redirectUris", &format!("{name} uses an illegal scheme"));
     }
-    // A path is laid over the client's root URL, and that is looked at.
+    // A path is resolved against the client's root URL, which is validated separately.
     if uri.starts_with('/') {
         return fits("redirectUris", uri, 2000);
     }
@@ -229,8 +229,8 @@ fn redirect(uri: &str, name: &str) -> Result<(), Error> {
     fits("redirectUris", uri, 2000)
 }
 
-/// Whether the scheme of a URL is one that is never sent to a browser. White space and control characters
-/// count for nothing: browsers drop them.
+/// Whether a URL has a scheme that must never be sent to a browser. Whitespace and control characters are ignored,
+/// because browsers drop them.
 fn is_illegal(uri: &str) -> bool {
     let folded: String = uri.chars().filter(|c| !c.is_whitespace() && !c.is_control()).collect();
     folded
@@ -238,7 +238,7 @@ fn is_illegal(uri: &str) -> bool {
         .is_some_and(|(scheme, _)| ILLEGAL.iter().any(|illegal| scheme.eq_ignore_ascii_case(illegal)))
 }
 
-/// Whether what stands before the first colon may be a scheme, and something follows it (RFC 2396 section 3.1).
+/// Whether the text before the first colon is a valid scheme and something follows it (RFC 2396 section 3.1).
 fn has_good_scheme(uri: &str) -> bool {
     let head = &uri[..uri.find(['/', '?']).unwrap_or(uri.len())];
     let Some((scheme, _)) = head.split_once(':') else { return true };
@@ -247,7 +247,7 @@ fn has_good_scheme(uri: &str) -> bool {
         && uri.len() > scheme.len() + 1
 }
 
-/// Whether a bracket stands elsewhere than around an IP address or in the query (RFC 2732).
+/// Whether a bracket appears anywhere but around an IP address or in the query (RFC 2732).
 fn has_stray_bracket(uri: &str) -> bool {
     let uri = uri.split_once('?').map_or(uri, |(before, _)| before);
     let rest =
@@ -255,7 +255,7 @@ fn has_stray_bracket(uri: &str) -> bool {
     rest.contains(['[', ']'])
 }
 
-/// Whether it is a URI or a reference to one, as Keycloak reads them (RFC 2396).
+/// Whether the text is a URI or a relative reference as Keycloak parses them (RFC 2396).
 fn is_uri(text: &str) -> bool {
     !text.contains(is_no_uri)
         && text.matches('#').count() < 2
@@ -264,7 +264,7 @@ fn is_uri(text: &str) -> bool {
         && !text.ends_with("://")
 }
 
-/// Whether a URI cannot have the character as it is (RFC 2396 section 2.4.3; letters beyond ASCII are let through).
+/// Whether a character must be escaped in a URI (RFC 2396 section 2.4.3). Non-ASCII letters are allowed.
 fn is_no_uri(character: char) -> bool {
     character.is_whitespace() || character.is_control() || "{}|\\^`\"<>".contains(character)
 }

@@ -1,10 +1,10 @@
-//! How long a client's sessions may last: no longer than those of its realm, in which they live.
+//! Validates that a client's session timeouts do not exceed those of the realm's SSO sessions.
 
 use keyraft_model::{Client, DurationMs, Realm, client_attribute};
 
 use super::rules::{Judged, refuse};
 
-/// Judges limits that could never be reached, in Keycloak's sentences.
+/// Checks the idle timeout and the maximum lifespan, with Keycloak's messages.
 pub(super) fn judge(realm: &Realm, client: &Client) -> [Judged; 2] {
     let within = |attribute, limit: fn(&Realm, bool) -> DurationMs, what: &str, remembered: &str| {
         let longest = limit(realm, false).max(limit(realm, realm.remember_me));

@@ -1,6 +1,6 @@
-//! What a new client gets besides where its representation names the protocol, as from Keycloak's `LoginProtocolFactory`.
+//! Applies protocol defaults to a new client, like Keycloak's `LoginProtocolFactory`.
 //!
-//! A representation that names none is taken as it is.
+//! A representation without a protocol gets no defaults.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use keyraft_model::{Client, UnixMs, client_attribute};
 use super::ClientInput;
 use crate::Error;
 
-/// How long the certificate of a client's key is good: three years.
+/// The validity of a client key's certificate: three years.
 pub(super) const KEY_LIFETIME: Duration = Duration::from_hours(3 * 365 * 24);
 
-/// What a client of SAML says where it says nothing else.
+/// The default attributes of a SAML client.
 const SAML: [(&str, &str); 9] = [
     ("saml.allow.ecp.flow", "false"),
     ("saml.authnstatement", "true"),
@@ -29,10 +29,10 @@ const SAML: [(&str, &str); 9] = [
     ("saml_signature_canonicalization_method", "http://www.w3.org/2001/10/xml-exc-c14n#"),
 ];
 
-/// Fills in what the representation does not say.
+/// Applies the defaults of the representation's protocol.
 ///
 /// # Errors
-/// [`Error::Unavailable`] when no key can be made.
+/// [`Error::Unavailable`] if key generation fails.
 pub(super) async fn by_protocol(client: &mut Client, given: &ClientInput, now: UnixMs) -> Result<(), Error> {
     match given.protocol.as_deref() {
         Some("openid-connect") => openid_connect(client, given),
@@ -42,7 +42,7 @@ pub(super) async fn by_protocol(client: &mut Client, given: &ClientInput, now: U
     Ok(())
 }
 
-/// A public client that may ask for tokens by password, at home where its root URL is.
+/// Applies the OpenID Connect defaults: a public client with direct access grants, and URLs derived from the root URL.
 pub(super) fn openid_connect(client: &mut Client, given: &ClientInput) {
     client.public_client |= given.public_client.is_none();
     client.direct_access_grants_enabled |=
@@ -85,10 +85,10 @@ async fn saml(client: &mut Client, given: &ClientInput, now: UnixMs) -> Result<(
     Ok(())
 }
 
-/// A key for a client, with a certificate that names it.
+/// Generates a key for a client, with a certificate in the client's name.
 ///
 /// # Errors
-/// [`Error::Unavailable`] when there is none.
+/// [`Error::Unavailable`] if key generation fails.
 pub(super) async fn new_key(
     client_id: &str,
     bits: RsaBits,

@@ -1,4 +1,4 @@
-//! Components that are keys: what they must say, and making what they ask for.
+//! Validates key provider components and generates their keys.
 
 use keyraft_crypto::keys::{Curve, KeyMaterial, RsaBits};
 use keyraft_model::{Component, ComponentId, UnixMs, component::KEY_PROVIDER};
@@ -6,7 +6,7 @@ use tokio::task::spawn_blocking;
 
 use crate::{Error, overlay::invalid};
 
-/// Members of a key's configuration that are the key, and go when another is made.
+/// The configuration keys that hold key material. They are removed when a new key is generated.
 const MATERIAL: [&str; 11] = [
     "privateKey",
     "certificate",
@@ -21,7 +21,7 @@ const MATERIAL: [&str; 11] = [
     USE,
 ];
 
-/// What a key is for: goes with it, and is the same for the next one.
+/// The configuration key with the key's use. It is stored with the key and carries over to its successor.
 const USE: &str = "keyUse";
 
 const RSA_BITS: [&str; 4] = ["1024", "2048", "3072", "4096"];
@@ -29,8 +29,8 @@ const SECRET_BYTES: [&str; 7] = ["16", "24", "32", "64", "128", "256", "512"];
 const NIST: [&str; 3] = ["P-256", "P-384", "P-521"];
 const EDWARDS: [&str; 2] = ["Ed25519", "Ed448"];
 
-/// What decides over the key of a provider: a member of its configuration, its label, what it may be, what it is
-/// where nobody says.
+/// Returns the setting that selects a provider's key size or curve: its configuration key, label, allowed values and
+/// default.
 fn kind(provider: &str) -> Option<(&'static str, &'static str, &'static [&'static str], &'static str)> {
     Some(match provider {
         "rsa-generated" | "rsa-enc-generated" => ("keySize", "Key size", &RSA_BITS, "2048"),
@@ -43,10 +43,10 @@ fn kind(provider: &str) -> Option<(&'static str, &'static str, &'static [&'stati
     })
 }
 
-/// Refuses a configuration that a key cannot have.
+/// Validates the configuration of a key provider.
 ///
 /// # Errors
-/// [`Error::Invalid`] with Keycloak's sentence, or one that names what is not built.
+/// [`Error::Invalid`] with Keycloak's message, or one that names the unsupported feature.
 pub(super) fn check(component: &Component) -> Result<(), Error> {
     if let Some(priority) = single(component, "priority", "Priority")?
         && priority.parse::<i64>().is_err()
@@ -87,7 +87,7 @@ pub(super) fn check(component: &Component) -> Result<(), Error> {
     Ok(())
 }
 
-/// The one value of a member.
+/// Returns the value of a single-valued configuration key.
 fn single<'a>(component: &'a Component, name: &str, label: &str) -> Result<Option<&'a str>, Error> {
     match component.config.get(name).map(Vec::as_slice) {
         None | Some([]) => Ok(None),
@@ -96,7 +96,7 @@ fn single<'a>(component: &'a Component, name: &str, label: &str) -> Result<Optio
     }
 }
 
-/// Refuses a switch that is neither on nor off.
+/// Checks that a configuration key is absent, `true` or `false`.
 ///
 /// # Errors
 /// [`Error::Invalid`].
@@ -107,7 +107,7 @@ pub(super) fn switch(component: &Component, name: &str, label: &str) -> Result<(
     }
 }
 
-/// `a, b or c`.
+/// Formats choices as `a, b or c`.
 fn either(choices: &[&str]) -> String {
     match choices {
         [others @ .., last] if !others.is_empty() => format!("{} or {last}", others.join(", ")),
@@ -115,10 +115,10 @@ fn either(choices: &[&str]) -> String {
     }
 }
 
-/// Makes a key where there is none, or where another kind is asked for; reads one that was given.
+/// Generates a key if there is none or the configuration asks for a different one; parses a supplied key.
 ///
 /// # Errors
-/// [`Error::Invalid`] for a key that does not read; [`Error::Internal`] when none can be made.
+/// [`Error::Invalid`] for a key that does not parse; [`Error::Internal`] if generation fails.
 pub(super) async fn settle(
     component: &mut Component,
     was: Option<&Component>,
@@ -147,10 +147,10 @@ pub(super) async fn settle(
     Ok(())
 }
 
-/// Makes the keys that components ask for and do not hold: exports without secrets name only the provider.
+/// Generates the missing keys of components. An export without secrets names only the provider.
 ///
 /// # Errors
-/// [`Error::Internal`] when one cannot be made.
+/// [`Error::Internal`] if generation fails.
 pub(crate) async fn fill(components: &mut [Component], realm: &str, now: UnixMs) -> Result<(), Error> {
     for component in components.iter_mut().filter(|component| component.provider_type == KEY_PROVIDER) {
         let found = KeyMaterial::from_component(|name| component.config(name));
@@ -164,10 +164,10 @@ pub(crate) async fn fill(components: &mut [Component], realm: &str, now: UnixMs)
     Ok(())
 }
 
-/// A key of the same kind, made now, that can take the place of `key`.
+/// Generates a key of the same kind that can replace `key`.
 ///
 /// # Errors
-/// [`Error::Internal`] when none can be made.
+/// [`Error::Internal`] if generation fails.
 pub(crate) async fn successor(key: &Component, realm: &str, now: UnixMs) -> Result<Component, Error> {
     let mut next = Component { id: ComponentId::random(), ..key.clone() };
     next.config.retain(|name, _| !MATERIAL.contains(&name.as_str()));
@@ -197,7 +197,7 @@ fn make(
     }
 }
 
-/// Reads a key that an administrator brings, and gives it a certificate if it has none.
+/// Parses a supplied key, and generates a certificate if it has none.
 fn read(component: &mut Component, realm: &str, now_secs: u64) -> Result<(), Error> {
     let refused = || invalid("privateKey", "Failed to decode private key");
     let found = KeyMaterial::from_component(|name| component.config(name)).map_err(|_| refused())?;
@@ -213,7 +213,7 @@ fn read(component: &mut Component, realm: &str, now_secs: u64) -> Result<(), Err
 }
 
 fn failed(error: &impl std::fmt::Display) -> Error {
-    Error::Internal(format!("a key was not made: {error}"))
+    Error::Internal(format!("failed to generate a key: {error}"))
 }
 
 #[cfg(test)]

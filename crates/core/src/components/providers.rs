@@ -1,4 +1,4 @@
-//! Which providers a component may name, and what each is configured with.
+//! The component providers and their configuration properties.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -8,36 +8,36 @@ use std::{
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// A provider.
+/// A component provider.
 #[derive(Debug, Deserialize)]
 pub struct Provider {
-    /// Its name.
+    /// The provider id.
     pub id: String,
-    /// What it is configured with, as Keycloak's `ConfigPropertyRepresentation`.
+    /// The configuration properties, as Keycloak's `ConfigPropertyRepresentation`.
     pub properties: Vec<Map<String, Value>>,
-    /// What its type says beside.
+    /// Additional metadata of its type.
     pub metadata: Value,
 }
 
 static PROVIDERS: LazyLock<HashMap<String, Vec<Provider>>> = LazyLock::new(|| {
     serde_json::from_str(include_str!("providers.json"))
-        .expect("the file is part of this program; a test reads it")
+        .expect("the embedded file is validated by a test")
 });
 
 impl Provider {
-    /// Whether it is configured with that.
+    /// Whether it has that configuration property.
     pub fn has(&self, name: &str) -> bool {
         self.properties.iter().any(|property| property["name"] == name)
     }
 
-    /// Whether that part of its configuration is a secret.
+    /// Whether that configuration property is a secret.
     pub fn is_secret(&self, name: &str) -> bool {
         let of_name = self.properties.iter().find(|property| property["name"] == name);
         of_name.is_some_and(|property| property.get("secret") == Some(&Value::Bool(true)))
     }
 }
 
-/// Providers of people, and what each of them is configured with beside its own.
+/// The user storage provider type, and the configuration keys that all its providers share.
 const STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
 const OF_STORAGE: [&str; 10] = [
     "enabled",
@@ -52,23 +52,23 @@ const OF_STORAGE: [&str; 10] = [
     "evictionDay",
 ];
 
-/// Whether a provider of that type is configured with that.
+/// Whether a provider of that type accepts that configuration key.
 pub fn takes(provider_type: &str, provider: &Provider, name: &str) -> bool {
     provider.has(name) || (provider_type == STORAGE && OF_STORAGE.contains(&name))
 }
 
-/// All types, by name, with their providers.
+/// Returns all provider types with their providers, sorted by name.
 pub fn types() -> impl Iterator<Item = (&'static str, &'static [Provider])> {
     let types: BTreeMap<_, _> = PROVIDERS.iter().map(|(name, of)| (name.as_str(), of.as_slice())).collect();
     types.into_iter()
 }
 
-/// The providers of a type; none: there is no such type.
+/// Returns the providers of a type, or `None` for an unknown type.
 pub fn of_type(provider_type: &str) -> Option<&'static [Provider]> {
     PROVIDERS.get(provider_type).map(Vec::as_slice)
 }
 
-/// The provider of that type and name.
+/// Returns the provider with that type and id.
 pub fn provider(provider_type: &str, id: &str) -> Option<&'static Provider> {
     of_type(provider_type)?.iter().find(|provider| provider.id == id)
 }

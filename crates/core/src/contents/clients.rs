@@ -7,7 +7,7 @@ use super::{
     CLIENTS, MASTER,
     edit::{self, list, object},
 };
-use crate::image::Representation;
+use crate::realm_data::Representation;
 
 pub(crate) const ACCOUNT: &str = "account";
 pub(crate) const ACCOUNT_CONSOLE: &str = "account-console";

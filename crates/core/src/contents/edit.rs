@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use crate::image::Representation;
+use crate::realm_data::Representation;
 
 /// The array of that name, created if it is absent.
 pub(crate) fn list<'a>(given: &'a mut Representation, name: &str) -> &'a mut Vec<Value> {

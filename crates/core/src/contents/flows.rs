@@ -6,7 +6,7 @@ use super::{
     CONFIGS, FLOWS,
     edit::{self, each, list},
 };
-use crate::image::Representation;
+use crate::realm_data::Representation;
 
 /// The field of a representation that lists its flows.
 pub(crate) const ALL: &str = "authenticationFlows";

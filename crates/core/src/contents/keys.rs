@@ -1,6 +1,6 @@
-//! The keys of a fresh realm, as components.
+//! Generates the key components of a new realm.
 //!
-//! An RSA key takes 40 to 80 ms: keys are made on threads of their own, side by side.
+//! An RSA key takes 40 to 80 ms, so keys are generated in parallel on blocking threads.
 
 use keyraft_crypto::keys::{KeyMaterial, RsaBits};
 use keyraft_model::{Component, component::KEY_PROVIDER};
@@ -8,7 +8,7 @@ use tokio::task::spawn_blocking;
 
 use crate::Error;
 
-/// A key's place among a realm's components: provider, and configuration beside the key itself.
+/// A key component's name, its provider id, and its configuration apart from the key material.
 const RSA_SIGNATURE: (&str, &str, &[(&str, &str)]) =
     ("rsa-generated", "rsa-generated", &[("keyUse", "SIG"), ("priority", "100")]);
 const RSA_ENCRYPTION: (&str, &str, &[(&str, &str)]) = (
@@ -20,11 +20,11 @@ const HMAC: (&str, &str, &[(&str, &str)]) =
     ("hmac-generated-hs512", "hmac-generated", &[("priority", "100"), ("algorithm", "HS512")]);
 const AES: (&str, &str, &[(&str, &str)]) = ("aes-generated", "aes-generated", &[("priority", "100")]);
 
-/// Bytes of the secrets in Keycloak.
+/// The sizes of Keycloak's generated secrets, in bytes.
 const HMAC_BYTES: usize = 128;
 const AES_BYTES: usize = 32;
 
-/// The four keys that Keycloak gives a realm, for the components of the realm `realm_id` named `name`.
+/// Generates Keycloak's four default keys as components of the realm with the id `realm_id` and the name `name`.
 ///
 /// # Errors
 /// [`Error::Internal`] when the cryptographic library fails.
@@ -34,7 +34,7 @@ pub(crate) async fn generate(realm_id: &str, name: &str, now_secs: u64) -> Resul
     let secrets = [KeyMaterial::generate_secret(HMAC_BYTES), KeyMaterial::generate_secret(AES_BYTES)];
     let mut components = Vec::with_capacity(4);
     for (task, place) in [(signature, RSA_SIGNATURE), (encryption, RSA_ENCRYPTION)] {
-        let made = task.await.map_err(|error| Error::Internal(format!("a key was not made: {error}")))?;
+        let made = task.await.map_err(|error| Error::Internal(format!("failed to generate a key: {error}")))?;
         components.push(component(realm_id, place, &made.map_err(|error| failed(&error))?)?);
     }
     for (material, place) in secrets.iter().zip([HMAC, AES]) {
@@ -66,5 +66,5 @@ fn component(
 }
 
 fn failed(error: &keyraft_crypto::Error) -> Error {
-    Error::Internal(format!("a key was not made: {error}"))
+    Error::Internal(format!("failed to generate a key: {error}"))
 }

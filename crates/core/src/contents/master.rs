@@ -1,4 +1,4 @@
-//! The realm `master`, and the clients in it whose roles are authority over a realm.
+//! The built-in objects of the `master` realm, including the management client of each realm.
 
 use keyraft_model::client_attribute;
 use serde_json::{Value, json};
@@ -8,15 +8,15 @@ use super::{
     edit::{self, list},
     roles::{self, RoleName},
 };
-use crate::image::Representation;
+use crate::realm_data::Representation;
 
-/// The client whose roles an administrator of a realm may hold inside that realm.
+/// The client that holds a realm's admin roles inside that realm.
 const ADMIN_ROLES_OF: &str = "realm-management";
 
 /// The role that includes every admin role of every realm.
 const ADMIN: RoleName<'static> = (None, "admin");
 
-/// The representation of `master`, complete.
+/// Returns the complete representation of `master`.
 pub(super) fn representation() -> Representation {
     let mut given = Representation::new();
     for (name, value) in [
@@ -25,7 +25,7 @@ pub(super) fn representation() -> Representation {
         ("displayName", json!("Keycloak")),
         ("displayNameHtml", json!("<div class=\"kc-logo-text\"><span>Keycloak</span></div>")),
         ("accessTokenLifespan", json!(60)),
-        // Nothing in it needs to be renewed.
+        // The current version, so that no migration runs.
         ("keycloakVersion", json!(crate::export::VERSION)),
     ] {
         given.insert(name.into(), value);
@@ -62,7 +62,7 @@ pub(super) fn complete_admin_roles(given: &mut Representation) -> bool {
     added
 }
 
-/// The client `<realm>-realm` of `master` and its roles, whose holders govern `realm`.
+/// Returns the management client `<realm>-realm` of `master` and its admin roles for `realm`.
 pub(crate) fn admin_client(realm: &str) -> (Value, Vec<Value>) {
     let id = format!("{realm}-realm");
     let mut client = json!({
@@ -77,7 +77,8 @@ pub(crate) fn admin_client(realm: &str) -> (Value, Vec<Value>) {
         "nodeReRegistrationTimeout": 0
     });
     if realm != MASTER {
-        // Keycloak gives the scopes to `master-realm` alone: the others come without the event that would.
+        // Keycloak assigns client scopes only to `master-realm`: the others are created without the event that assigns
+        // them.
         client["defaultClientScopes"] = json!([]);
         client["optionalClientScopes"] = json!([]);
     }

@@ -8,7 +8,7 @@ use super::{
     edit::{self, each, list, object},
     scopes::OFFLINE_ACCESS,
 };
-use crate::image::Representation;
+use crate::realm_data::Representation;
 
 /// The role with which a resource server registers its resources.
 pub(crate) const PROTECTION: &str = "uma_protection";

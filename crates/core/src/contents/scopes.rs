@@ -7,7 +7,7 @@ use super::{
     CLIENT_SCOPES, SETTINGS,
     edit::{self, each, list},
 };
-use crate::image::Representation;
+use crate::realm_data::Representation;
 
 /// The client scope that every realm has, and the role that it requires.
 pub(crate) const OFFLINE_ACCESS: &str = "offline_access";

@@ -87,7 +87,7 @@ impl Entry {
         self
     }
 
-    /// Whether no change has overtaken the read.
+    /// Whether no change has invalidated the entry since it was read.
     pub(super) fn is_current(&self, ledger: &dyn Ledger) -> bool {
         Stamp::new(self.version.ver, self.version.as_of).is_current(ledger, self.kind, &self.realm, &self.id)
     }

@@ -31,7 +31,7 @@ impl Folder {
         self.root.join(name.get(..2).unwrap_or("00")).join(name)
     }
 
-    /// The content of that name.
+    /// Reads a file.
     pub(super) async fn get(&self, name: &str) -> Option<Vec<u8>> {
         tokio::fs::read(self.path(name)).await.ok()
     }
@@ -54,7 +54,7 @@ impl Folder {
             let surplus = (files.len() + 1 + self.files / 20).saturating_sub(self.files);
             files.into_iter().take(surplus).try_for_each(|(_, name)| fs::remove_file(folder.join(name)))?;
         }
-        // A name that no copy has. One writer a node, so no two are being written.
+        // No cache file has this temporary name. Each node has one writer, so it is never used twice at once.
         let half = folder.join("new");
         fs::write(&half, content)?;
         fs::rename(half, path)

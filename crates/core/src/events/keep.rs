@@ -1,4 +1,4 @@
-//! Writing events behind the queue, reading them, and deleting what is old.
+//! Writes queued events to the database, lists them and deletes expired ones.
 
 use std::time::Duration;
 
@@ -15,43 +15,43 @@ use crate::{
     loops::Pulse,
 };
 
-/// Events written in one transaction.
+/// The number of events per transaction.
 const BATCH: usize = 200;
-/// How long after a failed write the next is tried.
+/// The delay before a failed write is retried.
 const AGAIN: Duration = Duration::from_millis(500);
-/// How long a reader waits for what was recorded here before he asked.
+/// The longest that a reader waits for the events that this node recorded before the read.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Events read at once while a page is put together.
+/// The number of events per database read while a page is assembled.
 const PAGE: i64 = 500;
 
-/// Events in an answer at most where no number is asked for.
+/// The page size if a request specifies none.
 pub const LONGEST_PAGE: usize = 100;
 
-/// Whether a realm keeps events of that kind.
+/// Whether a realm stores events of that type.
 pub(super) fn keeps(realm: &Realm, kind: &str) -> bool {
     realm.events_enabled && realm.event_settings().enabled_event_types.contains(&kind)
 }
 
-/// Which of an administrator's events to read; an empty list or text is no condition.
+/// A filter for admin events. An empty list or string matches everything.
 #[derive(Clone, Debug, Default)]
 pub struct AdminFilter {
     /// `CREATE`, `UPDATE`, `DELETE`, `ACTION`.
     pub operations: Vec<Operation>,
-    /// Kinds of resources.
+    /// The resource types.
     pub resources: Vec<ResourceType>,
-    /// A path with `*` or `%` for any text and `_` for any sign.
+    /// A resource path, where `*` and `%` match any string and `_` any character.
     pub path: String,
-    /// The caller's realm, by id.
+    /// The id of the caller's realm.
     pub realm: String,
-    /// The caller's client, by id.
+    /// The id of the caller's client.
     pub client: String,
-    /// The caller, by id.
+    /// The caller's user id.
     pub user: String,
-    /// The caller's address.
+    /// The caller's IP address.
     pub ip: String,
-    /// Not before, in Unix milliseconds.
+    /// The earliest time, in Unix milliseconds.
     pub from: Option<i64>,
-    /// Not after, in Unix milliseconds.
+    /// The latest time, in Unix milliseconds.
     pub to: Option<i64>,
     /// Whether the oldest come first.
     pub ascending: bool,
@@ -77,10 +77,10 @@ fn is_among<T: PartialEq>(wanted: &[T], stored: Option<T>) -> bool {
     wanted.is_empty() || stored.is_some_and(|stored| wanted.contains(&stored))
 }
 
-/// Whether a text fits a pattern: `*` and `%` stand for any text, `_` for any sign.
+/// Whether a string matches a pattern, where `*` and `%` match any string and `_` any character.
 fn is_like(pattern: &str, text: &str) -> bool {
     let (pattern, text): (Vec<char>, Vec<char>) = (pattern.chars().collect(), text.chars().collect());
-    // Where to go on when what was taken so far does not fit: behind the last sign for any text.
+    // The backtracking point after a mismatch: just behind the last `*` or `%`.
     let (mut p, mut t, mut back) = (0, 0, None);
     while t < text.len() {
         match pattern.get(p) {
@@ -184,7 +184,7 @@ impl Core {
     }
 }
 
-/// Writes queued events, until the store is closed. While the database is away they wait.
+/// Writes queued events until the store is closed. They stay queued while the database is unavailable.
 pub async fn write_behind(core: Core, pulse: Pulse) {
     while !core.store.is_closed() {
         let next = tokio::select! {
@@ -195,21 +195,21 @@ pub async fn write_behind(core: Core, pulse: Pulse) {
             }
         };
         let count = next.len();
-        // Ids are given once, so that a batch whose answer was lost is not written twice.
+        // Ids are assigned once, so that a batch whose commit response was lost is not written twice.
         let batch = match settled(&core, next).await {
             Ok(batch) => batch,
             Err(error) => {
-                tracing::debug!(%error, "events wait");
+                tracing::debug!(%error, "failed to prepare events; will retry");
                 tokio::time::sleep(AGAIN).await;
                 pulse.tick();
                 continue;
             }
         };
         if insert(&core, &batch, &pulse).await.is_err() {
-            // One that can never be written must not hold up the others, of all realms.
+            // An event that can never be written must not block those of all realms.
             for one in batch.chunks(1) {
                 if let Err(error) = insert(&core, one, &pulse).await {
-                    tracing::warn!(%error, "an event cannot be stored");
+                    tracing::warn!(%error, "failed to store an event; dropping it");
                 }
             }
         }
@@ -218,13 +218,13 @@ pub async fn write_behind(core: Core, pulse: Pulse) {
     }
 }
 
-/// Waits for a database that is away; fails where asking again would not help.
+/// Inserts a batch. Retries while the database is unavailable, and fails on any other error.
 async fn insert(core: &Core, batch: &[Stored], pulse: &Pulse) -> Result<(), keyraft_store::Error> {
     use keyraft_store::Error::{OutcomeUnknown, Unavailable};
     while !batch.is_empty() && !core.store.is_closed() {
         match events::insert(&core.store, batch).await {
             Err(error @ (Unavailable { .. } | OutcomeUnknown)) => {
-                tracing::debug!(%error, "events wait for the database");
+                tracing::debug!(%error, "failed to store events; will retry");
             }
             done => return done,
         }
@@ -234,7 +234,7 @@ async fn insert(core: &Core, batch: &[Stored], pulse: &Pulse) -> Result<(), keyr
     Ok(())
 }
 
-/// Events that their realms keep, with ids and times.
+/// Selects the events that their realms store, and assigns their ids and times.
 async fn settled(core: &Core, next: Vec<(Instant, Event)>) -> Result<Vec<Stored>, Error> {
     let now = core.sessions.view().await?.now();
     let mut batch = Vec::with_capacity(next.len());
@@ -251,25 +251,25 @@ async fn settled(core: &Core, next: Vec<(Instant, Event)>) -> Result<Vec<Stored>
     Ok(batch)
 }
 
-/// How long a realm keeps events, in seconds; none: for ever.
+/// Returns a realm's event expiration in seconds, or `None` if events never expire.
 fn expiration(realm: &Realm) -> Option<i64> {
     realm.event_settings().events_expiration.filter(|secs| *secs > 0)
 }
 
-/// How long a realm keeps what administrators changed, in seconds; none: for ever.
+/// Returns a realm's admin event expiration in seconds, or `None` if they never expire.
 fn admin_expiration(realm: &Realm) -> Option<i64> {
     realm.attribute(realm_attribute::ADMIN_EVENTS_EXPIRATION)?.parse().ok().filter(|secs| *secs > 0)
 }
 
-/// Deletes events that are older than their realms keep them.
+/// Deletes expired events.
 pub(crate) async fn prune(core: Core) -> Result<(), Error> {
     let now = core.cluster.view().await?.now();
     let mut outcome = Ok(());
     // Both `eventsExpiration` and `adminEventsExpiration`.
     for realm in core.list_realms_mentioning("ventsExpiration").await? {
-        // One that fails each round must not keep the events of those behind it for ever.
+        // A realm that fails in every round must not block the realms after it.
         if let Err(error) = prune_realm(&core, &realm, now).await {
-            tracing::debug!(realm = %realm.id, %error, "old events were not deleted");
+            tracing::debug!(realm = %realm.id, %error, "failed to delete expired events");
             outcome = Err(error);
         }
     }

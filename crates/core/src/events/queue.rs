@@ -1,4 +1,5 @@
-//! Events that wait to be written: a bounded number, so that an outage of the database costs events, never memory.
+//! The queue of events that wait to be written. It is bounded, so that a database outage loses events instead of
+//! exhausting memory.
 
 use std::{
     collections::VecDeque,
@@ -8,10 +9,10 @@ use std::{
 use keyraft_model::Event;
 use tokio::{sync::Notify, time::Instant};
 
-/// Events that wait at most.
+/// The most events in the queue.
 const ROOM: usize = 10_000;
 
-/// See the module.
+/// A bounded queue of events.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     state: Mutex<State>,
@@ -21,22 +22,22 @@ pub(super) struct Queue {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Each with the moment at which it came.
+    /// The events, each with its arrival time.
     waiting: VecDeque<(Instant, Event)>,
-    /// How many came, and how many of those are written or were dropped.
+    /// The number of events that arrived, and of those that were written or dropped.
     came: u64,
     settled: u64,
     is_dropping: bool,
 }
 
 impl Queue {
-    /// Adds an event; where there is no room the newest is dropped and counted, and the log told once.
+    /// Adds an event. If the queue is full, the event is dropped and counted, and one error is logged.
     pub(super) fn push(&self, event: Event) {
         let mut state = self.state();
         if state.waiting.len() >= ROOM {
             metrics::counter!("keyraft_events_dropped_total").increment(1);
             if !std::mem::replace(&mut state.is_dropping, true) {
-                tracing::error!(room = ROOM, "events are dropped: the database does not take them");
+                tracing::error!(room = ROOM, "event queue is full because the database does not accept writes; dropping events");
             }
             return;
         }
@@ -46,7 +47,7 @@ impl Queue {
         self.arrived.notify_one();
     }
 
-    /// The next events, at most `most`, once there is one. They stay until they are [`Queue::settle`]d.
+    /// Waits for events and returns at most `most` of them. They stay queued until [`Queue::settle`] is called.
     pub(super) async fn next(&self, most: usize) -> Vec<(Instant, Event)> {
         loop {
             let arrived = self.arrived.notified();
@@ -58,7 +59,7 @@ impl Queue {
         }
     }
 
-    /// Forgets the first `count` events: they are written.
+    /// Removes the first `count` events, which have been written.
     pub(super) fn settle(&self, count: usize) {
         let mut state = self.state();
         let count = count.min(state.waiting.len());
@@ -69,7 +70,7 @@ impl Queue {
         self.written.notify_waiters();
     }
 
-    /// Waits until what has come so far is written.
+    /// Waits until all events that have arrived so far are written.
     pub(super) async fn written(&self) {
         let came = self.state().came;
         loop {

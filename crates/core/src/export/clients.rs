@@ -1,4 +1,4 @@
-//! Clients, and the roles that their tokens may carry.
+//! Exports clients and scope mappings.
 
 use keyraft_model::{Rest, RoleId, Secrets as _};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{Labels, Secrets, object};
 use crate::{
     Error,
-    image::{ClientImage, RealmImage},
+    realm_data::{ClientImage, RealmImage},
     realms::MASKED,
 };
 
@@ -35,7 +35,7 @@ fn client(entry: &ClientImage, labels: &Labels<'_>, secrets: Secrets) -> Result<
     Ok(Value::Object(members))
 }
 
-/// `scopeMappings` and `clientScopeMappings`, as far as there are any: those of scopes, and of clients on demand.
+/// Returns the non-empty `scopeMappings` and `clientScopeMappings` of client scopes and, optionally, of clients.
 pub(super) fn scope_mappings(image: &RealmImage, labels: &Labels<'_>, of_clients_too: bool) -> Rest {
     let (mut of_realm, mut of_clients) = (Vec::new(), Rest::new());
     let mut add = |holder: &str, name: &str, roles: &[RoleId]| {

@@ -1,16 +1,16 @@
-//! The names behind ids: rows refer by id, representations by name.
+//! Resolves ids to names: rows refer to each other by id, representations by name.
 
 use std::collections::{HashMap, HashSet};
 
 use keyraft_model::{GroupId, RoleId, ScopeId};
 
-use crate::image::RealmImage;
+use crate::realm_data::RealmImage;
 
-/// Names of one realm.
+/// The names of one realm's entities.
 #[derive(Debug)]
 pub(super) struct Labels<'a> {
     clients: HashMap<&'a str, &'a str>,
-    /// Client (none: the realm) and name.
+    /// Each role's client (`None` for a realm role) and name.
     roles: HashMap<&'a str, (Option<&'a str>, &'a str)>,
     scopes: HashMap<&'a str, &'a str>,
     flows: HashMap<&'a str, &'a str>,
@@ -18,10 +18,10 @@ pub(super) struct Labels<'a> {
     groups: HashMap<&'a str, Place<'a>>,
 }
 
-/// Where a group stands.
+/// The location of a group.
 #[derive(Debug)]
 struct Place<'a> {
-    /// Whose tree it is in; none: the realm's.
+    /// The organization whose tree contains it; `None` for the realm's tree.
     organization: Option<&'a str>,
     path: String,
     /// The path with `~/` for each slash within a name, as Keycloak escapes it.
@@ -62,7 +62,7 @@ impl<'a> Labels<'a> {
         self.roles.get(id.as_str()).copied()
     }
 
-    /// A client scope's name; a client's where a consent was given to the client itself.
+    /// Returns a client scope's name, or a client's if the consent was given to the client itself.
     pub(super) fn scope(&self, id: &ScopeId) -> Option<&'a str> {
         self.scopes.get(id.as_str()).copied().or_else(|| self.client(id.as_str()))
     }
@@ -75,12 +75,13 @@ impl<'a> Labels<'a> {
         self.configs.get(id).map(String::as_str)
     }
 
-    /// The path of a group of the realm itself: that of an organization's would be taken for one.
+    /// Returns the path of a realm group. An organization's group has none here, because it would be mistaken for a
+    /// realm group.
     pub(super) fn group(&self, id: &GroupId) -> Option<&str> {
         self.path(id).filter(|_| self.organization_of(id).is_none())
     }
 
-    /// The path of any group, within its tree.
+    /// Returns the path of any group within its tree.
     pub(super) fn path(&self, id: &GroupId) -> Option<&str> {
         self.groups.get(id.as_str()).map(|place| place.path.as_str())
     }
@@ -90,7 +91,7 @@ impl<'a> Labels<'a> {
     }
 }
 
-/// What steps call their configurations. One whose alias is empty, or taken, goes by its id.
+/// Returns the alias of each authenticator configuration, or its id if the alias is empty or taken.
 fn aliases(image: &RealmImage) -> HashMap<&str, String> {
     let mut taken = HashSet::from([""]);
     let named = image.parts.configs.iter().map(|config| {
@@ -114,7 +115,7 @@ fn told_apart<'a>(mut places: HashMap<&'a str, Place<'a>>) -> HashMap<&'a str, P
     places
 }
 
-/// The places of all groups; a group whose parents form a circle has none.
+/// Returns the location of each group. A group whose ancestors form a cycle has none.
 fn places(image: &RealmImage) -> HashMap<&str, Place<'_>> {
     let groups = &image.parts.groups;
     let by_id: HashMap<&str, _> = groups.iter().map(|group| (group.id.as_str(), group)).collect();

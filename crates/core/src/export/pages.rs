@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::{Labels, parts, people};
 use crate::{
     Error,
-    image::{RealmImage, UserImage},
+    realm_data::{RealmImage, UserImage},
 };
 
 /// The number of users in a page.

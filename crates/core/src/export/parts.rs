@@ -1,4 +1,4 @@
-//! What is the realm's own: settings, roles, groups, scopes, flows, actions, components.
+//! Exports a realm's settings, roles, groups, client scopes, flows, required actions and components.
 
 use std::collections::HashSet;
 
@@ -10,12 +10,12 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{Labels, Secrets, object};
-use crate::{Error, brokers, image::RealmImage};
+use crate::{Error, brokers, realm_data::RealmImage};
 
-/// Configuration of generated keys that goes with the key.
+/// The configuration keys that are derived from a generated key.
 const OF_KEYS: [&str; 3] = ["certificate", "kid", "keyUse"];
 
-/// Deeper trees than this are cut off: a damaged row must not make a reader run for ever.
+/// Deeper trees are truncated, so that a corrupt row cannot cause an endless loop.
 const MAX_DEPTH: usize = 64;
 
 pub(super) fn settings(image: &RealmImage, secrets: Secrets) -> Result<Rest, Error> {
@@ -59,7 +59,7 @@ pub(super) fn organizations(
     shown.collect()
 }
 
-/// A member of an organization, who names his groups there by their ids.
+/// Returns an organization member, with the ids of their groups in that organization.
 pub(super) fn member(user: &User, groups: &[GroupId], of: &OrganizationId, labels: &Labels<'_>) -> Value {
     let kind = if user.membership(of).is_some_and(|membership| membership.managed) {
         "MANAGED"
@@ -83,7 +83,7 @@ pub(super) fn values<T: Serialize>(entities: &[T]) -> Result<Value, Error> {
         .map(Value::Array)
 }
 
-/// The default role, without what it includes.
+/// Returns the default role without its composites.
 pub(super) fn default_role(image: &RealmImage) -> Value {
     let role = image.parts.roles.iter().find(|role| role.id == image.parts.realm.default_role);
     role.map_or(Value::Null, |role| {
@@ -215,7 +215,7 @@ pub(super) fn flows(image: &RealmImage, labels: &Labels<'_>, secrets: Secrets) -
         for config in &mut configs {
             config.visit_secrets(&mut |_, text| MASKED.clone_into(text));
         }
-        // What belongs to no step has no type that could say which of its values are secrets: all may be.
+        // A configuration without an execution has no provider that says which values are secrets, so mask all of them.
         let steps = image.parts.flows.iter().flat_map(|flow| &flow.executions);
         let known: HashSet<_> = steps.filter_map(|step| step.config.as_ref()).collect();
         let unknown = configs.iter_mut().filter(|config| !known.contains(&config.id));
@@ -237,7 +237,7 @@ fn execution(execution: &keyraft_model::Execution, labels: &Labels<'_>) -> Value
     members.insert("authenticatorFlow".into(), json!(is_flow));
     members.insert("requirement".into(), json!(execution.requirement));
     members.insert("priority".into(), json!(execution.priority));
-    // Keycloak's files say it twice, once with a typing error that old servers read.
+    // Keycloak's files have this field twice, once with a typo that old servers read.
     members.insert("autheticatorFlow".into(), json!(is_flow));
     if let Some(alias) = execution.flow.as_ref().and_then(|id| labels.flow(id.as_str())) {
         members.insert("flowAlias".into(), json!(alias));

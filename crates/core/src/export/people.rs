@@ -1,4 +1,4 @@
-//! Users with credentials, roles, groups and consents.
+//! Exports users with their credentials, roles, groups and consents.
 
 use keyraft_model::{Credential, credential_type};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{Labels, Options, object, parts::held};
 use crate::{
     Error,
-    image::{RealmImage, UserImage},
+    realm_data::{RealmImage, UserImage},
 };
 
 pub(super) fn user(image: &UserImage, labels: &Labels<'_>) -> Result<Value, Error> {
@@ -48,7 +48,7 @@ pub(super) fn user(image: &UserImage, labels: &Labels<'_>) -> Result<Value, Erro
     Ok(Value::Object(members))
 }
 
-/// The accounts of clients, where clients are exported; with their roles and groups only where those are too.
+/// Returns the service accounts if clients are exported, with roles and groups only if those are exported too.
 pub(super) fn accounts(
     image: &RealmImage,
     labels: &Labels<'_>,
@@ -70,7 +70,7 @@ pub(super) fn accounts(
     accounts.collect()
 }
 
-/// A credential; its place in the list is its priority.
+/// Exports a credential. Its position in the list replaces its priority.
 fn credential(credential: &Credential) -> Result<Value, Error> {
     let mut members = object(credential)?;
     members.shift_remove("priority");

@@ -235,7 +235,7 @@ async fn write(
     Ok(())
 }
 
-/// Swaps an action with the one before it, or after it; says whether it is there.
+/// Swaps an action with the previous or next one. Returns whether the action exists.
 fn shift(actions: &mut Actions, alias: &str, down: bool) -> bool {
     let Some(at) = actions.iter().position(|action| action.alias == alias) else { return false };
     let other = if down { at.checked_add(1) } else { at.checked_sub(1) };

@@ -41,13 +41,13 @@ pub struct Provider {
 }
 
 impl Provider {
-    /// The provider as Keycloak's `ComponentTypeRepresentation`.
+    /// Returns the provider as Keycloak's `ComponentTypeRepresentation`.
     pub fn component_type(&self) -> Value {
         json!({"id": self.id, "helpText": self.description, "properties": self.properties, "metadata": {}})
     }
 }
 
-/// A required action that a realm can offer.
+/// The provider of a required action.
 #[derive(Debug, Deserialize)]
 pub struct ActionProvider {
     /// The provider id.
@@ -60,7 +60,7 @@ pub struct ActionProvider {
 
 static CATALOG: LazyLock<Catalog> = LazyLock::new(|| {
     serde_json::from_str(include_str!("catalog.json"))
-        .expect("the file is part of this program; a test reads it")
+        .expect("the embedded file is validated by a test")
 });
 
 /// Providers of every kind, by id.
@@ -75,7 +75,7 @@ pub fn find(id: &str) -> Option<&'static Provider> {
     BY_ID.get(id).copied()
 }
 
-/// Whether a configuration key may be shown: a provider describes it, and none as a secret.
+/// Whether a configuration key may be shown: some provider describes it, and none marks it as secret.
 pub fn is_public(key: &str) -> bool {
     let properties = BY_ID.values().flat_map(|provider| &provider.properties);
     let mut described = properties.filter(|property| property["name"] == key).peekable();
@@ -102,7 +102,7 @@ pub(super) fn fitting(flow: &Flow, id: &str) -> Option<&'static Provider> {
     list.iter().find(|provider| provider.id == id)
 }
 
-/// The required actions that a realm can offer.
+/// Returns the providers of required actions.
 pub fn required_actions() -> &'static [ActionProvider] {
     &CATALOG.required_actions
 }

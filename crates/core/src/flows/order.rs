@@ -34,7 +34,7 @@ pub fn top_level(flows: &[Flow]) -> Vec<&Flow> {
 }
 
 fn position(flow: &Flow) -> u64 {
-    flow.rest.get(POSITION).and_then(Value::as_u64).unwrap_or(0)
+    flow.extra.get(POSITION).and_then(Value::as_u64).unwrap_or(0)
 }
 
 /// Marks a new flow as younger than the others.
@@ -48,7 +48,7 @@ pub(super) fn mark_newest(flow: &mut Flow, others: &[Flow]) {
 ///
 /// Executions whose age is not recorded yet count as the youngest, in their present order.
 pub(super) fn sort_executions(flow: &mut Flow) {
-    let recorded = flow.rest.get(CREATED).and_then(Value::as_array).into_iter().flatten();
+    let recorded = flow.extra.get(CREATED).and_then(Value::as_array).into_iter().flatten();
     let recorded = recorded.filter_map(Value::as_str).map(FlowId::from);
     let present: indexmap::IndexSet<FlowId> = flow.executions.iter().map(|step| step.id.clone()).collect();
     let mut by_age: indexmap::IndexSet<FlowId> = recorded.filter(|id| present.contains(id)).collect();

@@ -75,7 +75,7 @@ pub enum Kind {
     NotBuilt,
 }
 
-/// When a step counts as set up for a user (Keycloak's `configuredFor`).
+/// The condition under which a step counts as set up for a user (Keycloak's `configuredFor`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Configured {
     /// For every user.
@@ -101,7 +101,7 @@ pub struct Provider {
     pub keys: Keys,
     /// Whether an earlier step must have identified the user.
     pub requires_user: bool,
-    /// When it counts as set up.
+    /// The condition under which it counts as set up.
     pub configured: Configured,
     /// The type of stored credential that it works on. Alternatives are offered in the order of the user's credentials.
     pub credential: Option<&'static str>,

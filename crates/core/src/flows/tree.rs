@@ -1,18 +1,18 @@
-//! What can be done with the flows of one realm, without a store.
+//! In-memory operations on the flows of one realm.
 
 use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement};
 
 use super::{FlowError, endless, order};
 use crate::overlay::fits;
 
-/// Longest alias of a flow, and longest id.
+/// The maximum lengths of a flow's alias and id.
 const MAX_ALIAS: usize = 255;
 const MAX_ID: usize = 36;
 
-/// Deeper nesting is cut off: a damaged row must not make a change run for ever.
+/// Deeper nesting is truncated, so that a corrupt row cannot cause an endless loop.
 const MAX_DEPTH: usize = 64;
 
-/// All flows of a realm, sub-flows among them, with the configurations of their steps.
+/// All flows and sub-flows of a realm, with their authenticator configurations.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Flows {
     /// Flows and sub-flows.
@@ -21,25 +21,25 @@ pub struct Flows {
     pub configs: Vec<AuthenticatorConfig>,
 }
 
-/// What a caller says of a flow.
+/// The fields of a flow to create or update.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NewFlow<'a> {
-    /// Its row; a random one where the caller has no wish.
+    /// Its id; a random one if `None`.
     pub id: Option<&'a str>,
-    /// Its name, unique in the realm.
+    /// Its alias, unique in the realm.
     pub alias: &'a str,
-    /// For people.
+    /// Its description.
     pub description: Option<&'a str>,
     /// `basic-flow`, `client-flow` or `form-flow`.
     pub provider_id: &'a str,
     /// Whether it can be bound.
     pub top_level: bool,
-    /// Whether it counts as one that came with the realm.
+    /// Whether it is marked as built in.
     pub built_in: bool,
 }
 
 impl Flows {
-    /// The flow of that id.
+    /// Returns the flow with that id.
     ///
     /// # Errors
     /// [`FlowError::NoFlow`].
@@ -47,7 +47,7 @@ impl Flows {
         self.flows.iter().find(|flow| flow.id == *id).ok_or(FlowError::NoFlow)
     }
 
-    /// The configuration of that id.
+    /// Returns the configuration with that id.
     ///
     /// # Errors
     /// [`FlowError::NoConfig`].
@@ -55,7 +55,7 @@ impl Flows {
         self.configs.iter().find(|config| config.id == *id).ok_or(FlowError::NoConfig)
     }
 
-    /// The step of that id, and the flow in which it stands.
+    /// Returns the execution with that id and the flow that contains it.
     ///
     /// # Errors
     /// [`FlowError::NoExecution`].
@@ -116,7 +116,7 @@ impl Flows {
         Ok(id)
     }
 
-    /// Replaces what a flow says of itself.
+    /// Replaces a flow's own fields.
     ///
     /// # Errors
     /// [`FlowError::NoFlow`], [`FlowError::NoAlias`], [`FlowError::Taken`], [`FlowError::NoKind`].
@@ -139,7 +139,7 @@ impl Flows {
         Ok(())
     }
 
-    /// Deletes a flow with everything below it.
+    /// Deletes a flow with its executions and sub-flows.
     ///
     /// # Errors
     /// [`FlowError::NoFlow`], [`FlowError::BuiltIn`].
@@ -162,7 +162,7 @@ impl Flows {
         }
     }
 
-    /// What belongs to a step alone: its configuration and its sub-flow.
+    /// Deletes what an execution owns: its configuration and its sub-flow.
     fn drop_below(&mut self, step: &Execution, depth: usize) {
         if let Some(config) = &step.config {
             self.configs.retain(|known| known.id != *config);
@@ -230,7 +230,7 @@ impl Flows {
     /// Adds an execution with the given priority, or else at the end of the flow. Its id is kept if it has one.
     ///
     /// # Errors
-    /// [`FlowError::NoFlow`], [`FlowError::BuiltIn`]; [`FlowError::Endless`] for one that leads back here.
+    /// [`FlowError::NoFlow`], [`FlowError::BuiltIn`]; [`FlowError::Endless`] if it would create a cycle.
     pub fn add_step(
         &mut self,
         parent: &FlowId,
@@ -252,7 +252,7 @@ impl Flows {
         Ok(id)
     }
 
-    /// Adds a sub-flow at the end of a flow; `authenticator` is what a form sub-flow runs as.
+    /// Adds a sub-flow at the end of a flow. `authenticator` is the provider of a form sub-flow.
     ///
     /// # Errors
     /// As [`Self::add`] and [`Self::add_step`].
@@ -273,7 +273,7 @@ impl Flows {
         Ok(flow)
     }
 
-    /// Sets how much a flow needs a step, and where it stands.
+    /// Sets an execution's requirement and priority.
     ///
     /// # Errors
     /// [`FlowError::NoExecution`].
@@ -291,7 +291,7 @@ impl Flows {
         Ok(())
     }
 
-    /// Gives a sub-flow another name or description.
+    /// Sets a sub-flow's alias and description.
     ///
     /// # Errors
     /// [`FlowError::NoFlow`], [`FlowError::Taken`].
@@ -305,7 +305,7 @@ impl Flows {
         Ok(())
     }
 
-    /// Swaps the priority of a step with that of the one before it, or after it.
+    /// Swaps an execution's priority with that of the previous or next one.
     ///
     /// # Errors
     /// [`FlowError::NoExecution`], [`FlowError::BuiltIn`].
@@ -323,7 +323,7 @@ impl Flows {
         Ok(())
     }
 
-    /// Removes a step with what belongs to it alone.
+    /// Removes an execution with its configuration and sub-flow.
     ///
     /// # Errors
     /// [`FlowError::NoExecution`], [`FlowError::BuiltIn`].
@@ -336,16 +336,17 @@ impl Flows {
         Ok(())
     }
 
-    /// The flow in which a step stands, unless it came with the realm.
+    /// Returns the flow that contains an execution, unless that flow is built in.
     fn changeable(&self, step: &FlowId) -> Result<FlowId, FlowError> {
         let (flow, _) = self.execution(step)?;
         if flow.built_in { Err(FlowError::BuiltIn) } else { Ok(flow.id.clone()) }
     }
 
-    /// Gives a step a configuration, instead of the one that it has.
+    /// Replaces an execution's configuration.
     ///
     /// # Errors
-    /// [`FlowError::NoExecution`], [`FlowError::NoAlias`]; [`FlowError::Taken`] when another step's is called so.
+    /// [`FlowError::NoExecution`], [`FlowError::NoAlias`]; [`FlowError::Taken`] if another execution's configuration
+    /// has the alias.
     pub fn configure(&mut self, step: &FlowId, config: AuthenticatorConfig) -> Result<FlowId, FlowError> {
         let old = self.execution(step)?.1.config.clone();
         if config.alias.is_empty() {
@@ -363,7 +364,7 @@ impl Flows {
     /// Adds a configuration; its id is kept if it has one.
     ///
     /// # Errors
-    /// [`FlowError::NoAlias`]; [`FlowError::Taken`] when another one is called so or has its id.
+    /// [`FlowError::NoAlias`]; [`FlowError::Taken`] if another one has its alias or id.
     pub fn add_config(&mut self, mut config: AuthenticatorConfig) -> Result<FlowId, FlowError> {
         if config.alias.is_empty() {
             return Err(FlowError::NoAlias);
@@ -392,7 +393,7 @@ impl Flows {
         Ok(())
     }
 
-    /// Removes a configuration; steps that had it have none.
+    /// Removes a configuration, also from the executions that use it.
     ///
     /// # Errors
     /// [`FlowError::NoConfig`].

@@ -1,40 +1,40 @@
-//! A flow from its first step to its last, steps of sub-flows among them.
+//! Traverses the executions of a flow and its sub-flows in order.
 
 use keyraft_model::{Execution, Flow};
 
 use crate::RealmView;
 
-/// Deeper nesting is not followed: a flow that contains itself has no end.
+/// The nesting limit, which ends the traversal of a flow that contains itself.
 const MAX_DEPTH: usize = 64;
-/// Nor is a longer walk: one that contains itself twice has twice as many steps a level further down.
+/// The limit on executions. A flow that contains itself twice doubles their number at each level.
 const MAX_STEPS: usize = 10_000;
 
-/// A step of a flow, and where it stands.
+/// An execution with its position in the flow.
 #[derive(Clone, Copy, Debug)]
 pub struct Step<'a> {
-    /// The step.
+    /// The execution.
     pub execution: &'a Execution,
-    /// The sub-flow that it stands for.
+    /// Its sub-flow, if it has one.
     pub flow: Option<&'a Flow>,
-    /// How many sub-flows are around it.
+    /// Its nesting level.
     pub level: usize,
-    /// Its place among its siblings.
+    /// Its index among its siblings.
     pub index: usize,
 }
 
-/// All steps of a flow in their order, a sub-flow before what is in it.
+/// Returns all executions of a flow in order, each sub-flow before its contents.
 pub fn walk<'a>(realm: &'a RealmView, flow: &'a Flow) -> Vec<Step<'a>> {
     let mut steps = Vec::new();
     descend(&realm.flows, flow, 0, &mut steps);
     steps
 }
 
-/// The first of these flows whose end no walk comes to.
+/// Returns the first flow whose traversal exceeds a limit.
 pub(crate) fn endless(flows: &[Flow]) -> Option<&Flow> {
     flows.iter().find(|flow| !descend(flows, flow, 0, &mut Vec::new()))
 }
 
-/// Whether the walk came to the end of the flow.
+/// Returns whether the traversal reached the end of the flow.
 fn descend<'a>(flows: &'a [Flow], flow: &'a Flow, level: usize, steps: &mut Vec<Step<'a>>) -> bool {
     if level > MAX_DEPTH || steps.len() > MAX_STEPS {
         return false;

@@ -10,18 +10,18 @@ use crate::{
     actor::{Actor, Permission},
 };
 
-/// How much of a group is shown.
+/// The level of detail of a group representation.
 #[derive(Clone, Copy, Debug)]
 pub struct GroupShape<'a> {
-    /// Attributes and roles too; `client_id`s of the clients whose roles groups hold.
+    /// Includes attributes and roles; holds the `client_id` of each client whose roles the groups have.
     pub full: Option<&'a HashMap<ClientUuid, String>>,
-    /// How many groups stand in it.
+    /// Whether to include the number of subgroups.
     pub counted: bool,
-    /// What the caller may do with it.
+    /// Includes the `access` field for a caller with these permissions.
     pub access: Option<&'a Actor>,
 }
 
-/// A group as Keycloak's `GroupRepresentation`, with the given groups in it.
+/// Returns Keycloak's `GroupRepresentation` with the given subgroups.
 pub fn group(realm: &RealmView, group: &Group, shape: GroupShape<'_>, inner: Vec<Value>) -> Value {
     let (tree, mut shown) = (realm.tree_of(&group.id), Map::new());
     let mut put = |name: &str, value: Value| shown.insert(name.to_owned(), value);

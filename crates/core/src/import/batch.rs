@@ -1,11 +1,11 @@
-//! The realms of one import, and the `master` that an empty database needs: written together, or not at all.
+//! Writes the realms of one import, and the `master` realm that an empty database needs, atomically.
 
 use keyraft_crypto::password::Hasher;
 use keyraft_model::UnixMs;
 use keyraft_store::{Db, Isolation, realms};
 
 use super::{IfThere, Prepared, Progress, Report, files::Source, make_room, prepare, users, write};
-use crate::{Error, contents::MASTER, image::RealmImage};
+use crate::{Error, contents::MASTER, realm_data::RealmImage};
 
 /// Realms that are checked and built, apart from their streamed users, and of which nothing is written yet.
 #[derive(Debug)]
@@ -21,12 +21,12 @@ pub struct Batch<'a> {
     if_there: IfThere,
 }
 
-/// What came of a batch.
+/// The result of a batch.
 #[derive(Debug)]
 pub struct Imported {
-    /// One for each realm that was given, in their order.
+    /// One report per realm, in input order.
     pub reports: Vec<Report>,
-    /// Whether `master` was written for the first administrator to govern, who may be nobody.
+    /// Whether `master` was written for the bootstrap administrator, even if none is configured.
     pub has_first_admin: bool,
 }
 
@@ -76,7 +76,7 @@ impl<'a> Batch<'a> {
     /// Writes all of it in one transaction.
     ///
     /// # Errors
-    /// [`Error::Conflict`] when an id or a name is taken; [`Error::Invalid`] for a streamed user who does not fit;
+    /// [`Error::Conflict`] if an id or a name is taken; [`Error::Invalid`] for an invalid streamed user;
     /// [`Error::Unavailable`].
     pub async fn write(mut self, store: &Db, progress: &Progress) -> Result<Imported, Error> {
         for prepared in self.realms.iter().flatten() {
@@ -97,7 +97,7 @@ impl<'a> Batch<'a> {
     }
 
     async fn write_once(&self, store: &Db, progress: &Progress) -> Result<Vec<Report>, Error> {
-        // What others write into a realm while it is replaced must not be left behind in the new one.
+        // Concurrent writes to a realm that is being replaced must not survive in the new one.
         let isolation = if self.if_there == IfThere::Replace {
             Isolation::Serializable
         } else {
@@ -130,7 +130,7 @@ impl<'a> Batch<'a> {
             .await
     }
 
-    /// Leaves out what a node that started at the same moment has written meanwhile. Says whether there was any.
+    /// Drops the realms that a concurrently starting node has written meanwhile. Returns whether there were any.
     async fn give_way(&mut self, store: &Db) -> Result<bool, Error> {
         let mut gave_way = self.fresh_master.is_some() && exists(store, MASTER).await?;
         if gave_way {

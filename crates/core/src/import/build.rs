@@ -1,4 +1,5 @@
-//! From a complete representation to a realm: names become ids, and what does not fit is refused with its path.
+//! Builds a realm from a complete representation. Names become ids, and an invalid value is rejected with its JSON
+//! path.
 
 use keyraft_model::{Client, Realm, Role, ScopeId, UnixMs, realm_attribute};
 use serde_json::json;
@@ -14,10 +15,10 @@ use super::{
 };
 use crate::{
     Error, contents,
-    image::{RealmImage, Representation},
+    realm_data::{RealmImage, Representation},
 };
 
-/// Members that say nothing that is not said elsewhere, or that only the exporting server could use.
+/// The fields that are redundant or only meaningful to the exporting server.
 const IGNORED: [&str; 6] = [
     "keycloakVersion",
     "defaultRole",
@@ -27,7 +28,7 @@ const IGNORED: [&str; 6] = [
     "realmCacheEnabled",
 ];
 
-/// Builds the realm of a complete representation, but for keys that it lacks and for memberships in organizations.
+/// Builds the realm of a complete representation, except for missing keys and organization memberships.
 pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImage, Names, Members), Error> {
     check_name(&given)?;
     give_id(&mut given);
@@ -82,14 +83,14 @@ pub(super) fn realm(mut given: Representation, now: UnixMs) -> Result<(RealmImag
     Ok((image, names, members))
 }
 
-/// The realm's own members.
+/// Reads the realm's own fields.
 fn settings(mut given: Representation) -> Result<Realm, Error> {
     given.retain(|name, _| !IGNORED.contains(&name.as_str()));
     for map in ["attributes", "smtpServer", "browserSecurityHeaders"] {
         texts_in(&mut given, map);
     }
     for attribute in [realm_attribute::DEVICE_CODE_LIFESPAN, realm_attribute::DEVICE_POLLING_INTERVAL] {
-        // Exports say these twice; the attribute is what Keycloak reads.
+        // Exports have these both as a field and as an attribute. Keycloak reads the attribute.
         let said: Option<i64> = given
             .get("attributes")
             .and_then(|map| map[attribute].as_str())
@@ -106,7 +107,8 @@ fn settings(mut given: Representation) -> Result<Realm, Error> {
     Ok(realm)
 }
 
-/// A realm is named in every URL of its clients, so its name has no characters that would change one.
+/// Checks that the realm's name has no characters with a meaning in URLs, because it appears in all of the realm's
+/// URLs.
 fn check_name(given: &Representation) -> Result<(), Error> {
     let name = text(given, "realm", "$")?;
     if name.trim().is_empty() {
@@ -124,7 +126,7 @@ fn default_role_name(given: &Representation) -> String {
     name.unwrap_or_default().to_owned()
 }
 
-/// A realm whose people cannot sign in at all because of a typing error in a name is refused at once.
+/// Rejects a realm whose browser or direct grant flow does not exist, because a typo there would make every login fail.
 fn check_doors(image: &RealmImage, names: &Names) -> Result<(), Error> {
     let realm = &image.parts.realm;
     for (member, alias) in
@@ -137,7 +139,7 @@ fn check_doors(image: &RealmImage, names: &Names) -> Result<(), Error> {
     Ok(())
 }
 
-/// The client in `master` whose roles are authority over a realm, with those roles.
+/// Builds a realm's management client in `master`, with its roles.
 pub(super) fn admin_client(realm: &str) -> Result<(Client, Vec<Role>), Error> {
     let (client, roles) = contents::admin_client(realm);
     let client_id = format!("{realm}-realm");
@@ -150,6 +152,6 @@ pub(super) fn admin_client(realm: &str) -> Result<(Client, Vec<Role>), Error> {
     let scopes = RealmScopes { defaults: &[], optionals: &[], is_for: &|_, _| false };
     let mut images =
         clients::build(&mut given, &mut names, &scopes, &mut scopes::Mappings::default(), UnixMs(0))?;
-    let image = images.pop().ok_or_else(|| Error::Internal("the client was built away".into()))?;
+    let image = images.pop().ok_or_else(|| Error::Internal("building the management client produced no client".into()))?;
     Ok((image.client, roles))
 }

@@ -1,4 +1,4 @@
-//! Clients.
+//! Imports clients.
 
 use keyraft_model::{Client, ClientUuid, Rest, ScopeId, UnixMs, client_attribute};
 use serde_json::{Value, json};
@@ -11,16 +11,16 @@ use super::{
 };
 use crate::{
     Error,
-    image::{ClientImage, Representation},
+    realm_data::{ClientImage, Representation},
 };
 
-/// Members of a client's representation that follow from others, or that nobody stores.
+/// The fields of a client's representation that are derived or not stored.
 const DERIVED: [&str; 3] = ["access", "origin", "defaultRoles"];
 
-/// Characters of a secret that is made, as in Keycloak.
+/// The length of a generated secret, as in Keycloak.
 pub(super) const SECRET_CHARS: usize = 86;
 
-/// Gives every client an id and learns their names, before anything that names a client is read.
+/// Assigns each client an id and records its name. Must run before anything that refers to a client is read.
 pub(super) fn learn(given: &mut Representation, names: &mut Names) -> Result<(), Error> {
     let Some(clients) = given.get_mut("clients") else { return Ok(()) };
     let Value::Array(clients) = clients else { return Err(wrong("$.clients", "is not an array")) };
@@ -37,7 +37,7 @@ pub(super) fn learn(given: &mut Representation, names: &mut Names) -> Result<(),
     Ok(())
 }
 
-/// What a client gets that says nothing about scopes.
+/// The realm's client scopes for clients that name none.
 pub(super) struct RealmScopes<'a> {
     pub(super) defaults: &'a [ScopeId],
     pub(super) optionals: &'a [ScopeId],
@@ -87,7 +87,7 @@ fn client(
     let defaults = take_named(&mut given, "defaultClientScopes", path, names)?;
     let optionals = take_named(&mut given, "optionalClientScopes", path, names)?;
     let mut client: Client = entity(given, path)?;
-    // Clients that stand for a realm in `master` speak no protocol, and are exported so.
+    // Management clients in `master` have no protocol, and are exported without one.
     let is_realm = client.bearer_only && client.is_attribute(client_attribute::REALM_CLIENT);
     if client.protocol.is_none() && !is_realm {
         client.protocol = Some("openid-connect".into());
@@ -114,7 +114,7 @@ pub(super) fn check_urls(client: &Client) -> Result<(), Error> {
     })
 }
 
-/// What Keycloak gives a client that does not say.
+/// Fills in Keycloak's defaults for the fields that a client omits.
 fn fill(given: &mut Rest) {
     let consents = given.get("consentRequired").and_then(Value::as_bool).unwrap_or(false);
     for (name, value) in [
@@ -145,7 +145,7 @@ fn fill(given: &mut Rest) {
     }
 }
 
-/// The origins of redirect URIs, which a client that names no web origins is given.
+/// Returns the origins of the redirect URIs, which are the default web origins.
 fn origins(redirect_uris: Option<&Value>) -> Vec<String> {
     let mut origins = Vec::new();
     for uri in redirect_uris.and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str) {
@@ -161,7 +161,7 @@ fn origins(redirect_uris: Option<&Value>) -> Vec<String> {
     origins
 }
 
-/// Overridden flows are named by id or, in exports of Keycloak, by alias; here they are ids.
+/// Converts flow binding overrides to flow ids. Keycloak's exports may name flows by alias.
 fn name_flows(given: &mut Rest, path: &str, names: &mut Names) {
     let Some(Value::Object(overrides)) = given.get_mut("authenticationFlowBindingOverrides") else { return };
     overrides.retain(|door, flow| {
@@ -173,11 +173,11 @@ fn name_flows(given: &mut Rest, path: &str, names: &mut Names) {
         let is_id = names.flows.values().any(|id| id.as_str() == text);
         if !is_id && !text.is_empty() {
             let place = format!("{path}.authenticationFlowBindingOverrides.{door}");
-            // Kept: a door whose flow is not there lets nobody in, which is what was asked for.
+            // Keep an override whose flow is missing, so that logins through this binding fail closed.
             names
                 .findings
                 .unbuilt
-                .push(format!("{place}: there is no flow {text:?}; this door lets nobody in"));
+                .push(format!("{place}: there is no flow {text:?}; logins through this binding are refused"));
         }
         !text.is_empty()
     });

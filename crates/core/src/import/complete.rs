@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::{
     Error,
     contents::{self, edit},
-    image::Representation,
+    realm_data::Representation,
     settings::aliases,
 };
 

@@ -1,12 +1,12 @@
-//! Components.
+//! Imports components.
 
 use keyraft_model::{Component, Rest};
 use serde_json::{Value, json};
 
 use super::shape::{entity, give_id, lists_in, members, take_object, text, wrong};
-use crate::{Error, image::Representation};
+use crate::{Error, realm_data::Representation};
 
-/// Components are nested this deep at most.
+/// The maximum nesting depth of components.
 const MAX_DEPTH: usize = 8;
 
 /// Takes the components out of a representation; `realm` is the id of the realm, the parent of the topmost.

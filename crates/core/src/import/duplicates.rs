@@ -9,7 +9,7 @@ use keyraft_model::{Realm, User};
 use keyraft_store::{Tx, users as user_rows};
 
 use super::users::{listed_twice, shared_email};
-use crate::{Error, image::UserImage};
+use crate::{Error, realm_data::UserImage};
 
 /// The filter's largest size in 64-bit words: 16 MiB. Beyond several million users it only saves fewer queries.
 const MAX_WORDS: usize = 2 << 20;

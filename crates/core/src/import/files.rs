@@ -32,7 +32,7 @@ use super::{Progress, shape::wrong};
 pub use crate::json::without_mark;
 use crate::{
     Error,
-    image::Representation,
+    realm_data::Representation,
     json::{file, shape::Shape},
 };
 
@@ -86,7 +86,8 @@ fn sources(
     let mut sources = realms(&realm_files, is_folder, placeholders.as_ref(), progress)?;
     let mut seen = HashSet::new();
     for name in sources.iter().filter_map(Source::name) {
-        // Its name alone tells it from a realm of nothing but users, which would replace the one that is there.
+        // Only the file name distinguishes it from a realm with nothing but users, which would replace the existing
+        // realm.
         if realm_of_users(path) == Some(name) {
             return Err(of_file(
                 path,

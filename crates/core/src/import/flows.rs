@@ -1,4 +1,4 @@
-//! Flows with their executions, configurations of authenticators, and required actions.
+//! Imports flows with their executions, authenticator configurations and required actions.
 
 use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, RequiredAction, Rest};
 use serde_json::Value;
@@ -7,9 +7,9 @@ use super::{
     names::Names,
     shape::{entity, give_id, members, take_list, text, texts_in, wrong},
 };
-use crate::{Error, flows::endless, image::Representation};
+use crate::{Error, flows::endless, realm_data::Representation};
 
-/// Members of an execution's representation that follow from others; the second is Keycloak's typing error.
+/// The derived fields of an execution's representation. The second is Keycloak's own typo.
 const DERIVED: [&str; 3] = ["authenticatorFlow", "autheticatorFlow", "flow"];
 
 /// Takes flows and configurations out of a representation.

@@ -1,4 +1,4 @@
-//! The tree of groups.
+//! Imports the group tree.
 
 use keyraft_model::{Group, GroupId, OrganizationId};
 use serde_json::Value;
@@ -8,12 +8,12 @@ use super::{
     roles::take_held,
     shape::{entity, give_id, lists_in, members, take_list, text, wrong},
 };
-use crate::{Error, image::Representation};
+use crate::{Error, realm_data::Representation};
 
-/// Deeper trees are refused: readers of the tree stop there.
+/// Deeper trees are rejected, because readers of the tree would truncate them.
 const MAX_DEPTH: usize = 60;
 
-/// Members that follow from the tree.
+/// The fields that are derived from the tree.
 const DERIVED: [&str; 5] = ["path", "parentId", "subGroupCount", "access", "subGroups"];
 
 /// Takes the groups out of a representation, parents before their children.
@@ -67,7 +67,7 @@ pub(super) fn tree(
     Ok(groups)
 }
 
-/// A group that waits to be read: the group above with its path, and how deep it is.
+/// A group that waits to be read: its JSON and JSON path, its parent's id and path, and its depth.
 type Open = (Value, String, Option<(GroupId, String)>, usize);
 
 fn numbered(items: Vec<Value>, path: &str, parent: Option<&(GroupId, String)>, depth: usize) -> Vec<Open> {

@@ -22,7 +22,7 @@ pub enum MaskedSecrets {
 }
 
 impl Core {
-    /// Has the admin API keep masked secrets from now on, as a development server does.
+    /// Makes the admin API keep masked secrets from now on, as a development server does.
     pub fn keep_masked_secrets(&self) {
         self.keeps_masked_secrets.store(true, Relaxed);
     }
@@ -66,7 +66,8 @@ pub(super) fn in_realm(realm: &mut Rest, treatment: MaskedSecrets) -> Vec<String
     found.lines
 }
 
-/// Handles the masked credentials of a user. One that is to be replaced is removed, which signs nobody in either.
+/// Handles the masked credentials of a user. One that is to be replaced is removed instead, which also prevents its
+/// use.
 pub(super) fn in_user(user: &mut Rest, path: &str, treatment: MaskedSecrets) -> Option<String> {
     let credentials = user.get_mut("credentials")?.as_array_mut()?;
     let is_masked =

@@ -5,7 +5,7 @@ use keyraft_model::{GroupId, Membership, OrganizationId, Rest, text::lower};
 use serde_json::Value;
 
 use super::report::Findings;
-use crate::image::UserImage;
+use crate::realm_data::UserImage;
 
 /// The members of all organizations. It is kept small, because a realm may have millions.
 #[derive(Debug, Default)]

@@ -1,4 +1,4 @@
-//! What a representation names, and the ids behind the names: representations refer by name, rows by id.
+//! Resolves names to ids: representations refer to each other by name, rows by id.
 
 use std::collections::HashMap;
 
@@ -7,18 +7,18 @@ use keyraft_model::{ClientUuid, FlowId, GroupId, Role, RoleId, ScopeId};
 use super::{report::Findings, shape::wrong};
 use crate::Error;
 
-/// Names of one realm.
+/// The ids of one realm's entities, by name.
 #[derive(Debug, Default)]
 pub(super) struct Names {
     pub(super) clients: HashMap<String, ClientUuid>,
-    /// By client (none: the realm) and name.
+    /// By client (`None` for realm roles) and name.
     pub(super) roles: HashMap<(Option<String>, String), RoleId>,
     pub(super) scopes: HashMap<String, ScopeId>,
     /// By path.
     pub(super) groups: HashMap<String, GroupId>,
     pub(super) flows: HashMap<String, FlowId>,
     pub(super) configs: HashMap<String, FlowId>,
-    /// Roles that somebody holds and that no list of roles has: Keycloak makes them.
+    /// Roles that are mapped but not defined. Keycloak creates them.
     pub(super) made: Vec<Role>,
     pub(super) findings: Findings,
 }
@@ -37,7 +37,7 @@ impl Names {
         }
     }
 
-    /// The role of that name.
+    /// Returns the role with that name.
     pub(super) fn role(&self, client: Option<&str>, name: &str, path: &str) -> Result<RoleId, Error> {
         let key = (client.map(str::to_owned), name.to_owned());
         self.roles.get(&key).cloned().ok_or_else(|| match client {
@@ -46,7 +46,7 @@ impl Names {
         })
     }
 
-    /// The role of that name, made where it is not there.
+    /// Returns the role with that name, and creates it if it is missing.
     pub(super) fn role_or_made(
         &mut self,
         client: Option<&str>,
@@ -69,7 +69,7 @@ impl Names {
         Ok(role.id)
     }
 
-    /// The client of that `client_id`.
+    /// Returns the client with that `client_id`.
     pub(super) fn client(&self, client_id: &str, path: &str) -> Result<ClientUuid, Error> {
         let found = self.clients.get(client_id).cloned();
         found.ok_or_else(|| wrong(path, &format!("there is no client {client_id:?}")))

@@ -1,4 +1,4 @@
-//! Organizations, whose members are named in them.
+//! Imports organizations, which list their members.
 
 use keyraft_model::{Group, IdentityProvider, Organization};
 use serde_json::Value;
@@ -9,7 +9,7 @@ use super::{
     names::Names,
     shape::{entity, give_id, lists_in, members, take_list, text, wrong},
 };
-use crate::{Error, image::Representation};
+use crate::{Error, realm_data::Representation};
 
 /// Takes the organizations out of a representation, collects their members, and links their identity providers.
 pub(super) fn build(
@@ -54,7 +54,7 @@ pub(super) fn build(
     Ok(organizations)
 }
 
-/// Has an identity provider of the representation name its organization. Says whether it is there.
+/// Links an identity provider of the representation to an organization. Returns whether the provider exists.
 fn link(given: &mut Representation, alias: &str, organization: &Organization) -> bool {
     let mut is_found = false;
     IdentityProvider::list_in(given).edit(|broker| {

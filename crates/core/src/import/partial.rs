@@ -1,7 +1,7 @@
-//! Brings single things into a realm that is there: clients, roles, groups, users, identity providers.
+//! Imports clients, roles, groups, users and identity providers into an existing realm.
 //!
-//! All or nothing, in one transaction. Whoever imports gives what he imports: a role, group, composite or mapper with
-//! more authority than he has is refused, and so is replacing a user, client or role that has more.
+//! The import is one transaction. To prevent privilege escalation, it rejects a role, group, composite or mapper that
+//! grants a permission that the caller lacks, and does not replace a user, client or role that has one.
 
 mod check;
 mod plan;
@@ -17,7 +17,7 @@ use super::{Progress, hash_passwords, masked};
 use crate::{
     Core, Error, RealmView,
     actor::{Actor, Permission, Resource},
-    image::{ClientImage, UserImage},
+    realm_data::{ClientImage, UserImage},
     json,
     overlay::text,
 };
@@ -26,45 +26,45 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub struct PartialImport(pub Rest);
 
-/// What to do with what is there already.
+/// The treatment of an entity that already exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfExists {
     /// Refuse the whole import.
     Fail,
     /// Leave it as it is.
     Skip,
-    /// Delete it and put what is imported in its place.
+    /// Delete it and create the imported one.
     Overwrite,
 }
 
-/// What became of one thing.
+/// The action taken for one entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// It was made.
+    /// It was created.
     Added,
     /// It was replaced.
     Overwritten,
-    /// It was there and stays.
+    /// It already existed and is unchanged.
     Skipped,
 }
 
-/// One thing that was imported, or left as it was.
+/// The result for one entity.
 #[derive(Clone, Debug)]
 pub struct Done {
-    /// What became of it.
+    /// The action taken.
     pub action: Action,
-    /// Keycloak's word for its kind, such as `USER`.
+    /// Keycloak's resource type, such as `USER`.
     pub kind: &'static str,
-    /// What it is called.
+    /// Its name.
     pub name: String,
-    /// Its id; of a client's role the client's, as Keycloak tells it.
+    /// Its id; for a client role, the client's id, as in Keycloak.
     pub id: String,
-    /// What came of it.
+    /// Its imported representation.
     pub given: Rest,
 }
 
 impl Done {
-    /// Whether a line about a masked secret is about this.
+    /// Whether a line about a masked secret concerns this entity.
     fn owns(&self, line: &str) -> bool {
         let list = match self.kind {
             "CLIENT" => "clients",
@@ -76,7 +76,7 @@ impl Done {
     }
 }
 
-/// What is imported, of each kind, with what it replaces.
+/// The entities to import, by kind, each with the one that it replaces.
 #[derive(Default)]
 struct Plan {
     clients: Vec<Planned<ClientUuid>>,
@@ -94,7 +94,7 @@ struct Planned<I> {
     replaces: Option<I>,
 }
 
-/// What is written.
+/// The entities to write.
 struct Built {
     clients: Vec<ClientImage>,
     roles: Vec<Role>,
@@ -104,7 +104,7 @@ struct Built {
     broker_mappers: Vec<IdentityProviderMapper>,
 }
 
-/// A refusal with the sentence that Keycloak has for it.
+/// Returns a conflict with Keycloak's message.
 fn there(sentence: String) -> Error {
     Error::Conflict { what: "partial import", name: sentence }
 }
@@ -113,8 +113,9 @@ impl Core {
     /// Imports the resources of a document and returns the outcome for each. Each added or replaced one has an admin event.
     ///
     /// # Errors
-    /// [`Error::Conflict`] (`partial import`) with Keycloak's sentence for what is there; [`Error::Denied`];
-    /// [`Error::Invalid`] with the path of what does not fit; [`Error::NotFound`] for a client that roles are of.
+    /// [`Error::Conflict`] (`partial import`) with Keycloak's message for an existing entity; [`Error::Denied`];
+    /// [`Error::Invalid`] with the path of an invalid value; [`Error::NotFound`] for the unknown client of a client
+    /// role.
     pub async fn import_partially(
         &self,
         actor: &Actor,
@@ -151,7 +152,7 @@ impl Core {
     }
 }
 
-/// What became of everything. A role that was replaced is told of twice, as in Keycloak.
+/// Lists the results. As in Keycloak, a replaced role is listed twice.
 fn done(plan: &Plan, built: &Built, client_id_of: &[(String, ClientUuid)]) -> Vec<Done> {
     let mut all = Vec::new();
     let mut tell = |replaced: bool, kind, name: &str, id: String, given: &Rest| {
@@ -215,15 +216,15 @@ fn done(plan: &Plan, built: &Built, client_id_of: &[(String, ClientUuid)]) -> Ve
     all
 }
 
-/// The client of that `client_id`: one that came, or one that was there.
+/// Returns the id of the imported or existing client with that `client_id`.
 fn done_client<'a>(
     built: &'a Built,
     client_id_of: &'a [(String, ClientUuid)],
     client_id: &str,
 ) -> Option<&'a ClientUuid> {
     let came = built.clients.iter().find(|entry| entry.client.client_id == client_id);
-    let there = || client_id_of.iter().find(|(other, _)| other == client_id).map(|(_, id)| id);
-    came.map(|entry| &entry.client.id).or_else(there)
+    let existing = || client_id_of.iter().find(|(other, _)| other == client_id).map(|(_, id)| id);
+    came.map(|entry| &entry.client.id).or_else(existing)
 }
 
 /// The operation type, path and representation of the admin event for an imported resource.
@@ -241,7 +242,7 @@ fn admin_event(done: &Done) -> Option<(Operation, String, Value)> {
         _ => "clients",
     };
     let mut given = done.given.clone();
-    // Events are not sealed, and are read by people who may not see what they tell of.
+    // Events are not encrypted, and their readers may lack permission to view the entity.
     for secret in ["credentials", "secret", "registrationAccessToken", "config"] {
         given.shift_remove(secret);
     }

@@ -14,7 +14,7 @@ use super::{
     stream::UserStream,
 };
 use crate::{
-    Error, abuse_limits, components::keys, contents, image::RealmImage, json, key_rotation,
+    Error, abuse_limits, components::keys, contents, realm_data::RealmImage, json, key_rotation,
     policies::password::PasswordPolicy,
 };
 
@@ -33,14 +33,14 @@ pub(super) struct Prepared {
 /// Prepares a realm.
 ///
 /// # Errors
-/// [`Error::Invalid`] with the JSON path of what does not fit; [`Error::Busy`].
+/// [`Error::Invalid`] with the JSON path of an invalid value; [`Error::Busy`].
 pub(super) async fn prepare(
     hasher: &Hasher,
     source: Source,
     now: UnixMs,
     progress: &Progress,
 ) -> Result<Prepared, Error> {
-    let Source { representation: mut given, users: sections, members: unread, masked_secrets, .. } = source;
+    let Source { mut given, users: sections, members: unread, masked_secrets, .. } = source;
     json::strip_nulls(&mut given);
     let is_export = given.contains_key("keycloakVersion");
     let literals = literals::remaining(&given, "$");

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Progress, Report};
 use crate::{
     Error, RealmView, brokers, clients, contents,
-    image::Representation,
+    realm_data::Representation,
     overlay::{invalid, objects, text},
     passwords,
     policies::password::PasswordPolicy,

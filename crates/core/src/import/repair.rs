@@ -16,7 +16,7 @@ use crate::{
     components::keys,
     contents::{MASTER, clients::ADMIN_CLI, edit, flows},
     export::{self, Options},
-    image::{RealmImage, Representation},
+    realm_data::{RealmImage, Representation},
 };
 
 mod write;

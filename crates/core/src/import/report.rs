@@ -1,4 +1,4 @@
-//! What an import found: first of all what was configured and is not built, then what is kept without being read.
+//! The import report. It first lists what is configured but not supported, then what is stored without being read.
 
 mod actions;
 mod clients;
@@ -14,9 +14,9 @@ mod users;
 use std::fmt;
 
 use super::complete::Completion;
-use crate::image::RealmImage;
+use crate::realm_data::RealmImage;
 
-/// Names of a few users are enough to find the rest.
+/// The number of names that a line lists as examples.
 const FEW: usize = 5;
 
 /// The most lines of one kind that are kept, because each of a million users may cause one.
@@ -50,62 +50,62 @@ impl Lines {
     }
 }
 
-/// What the readers of a representation noted on the way.
+/// The findings collected while a representation is read.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    /// Configured, but not built: whoever depends on it is refused.
+    /// Configured but not built; requests that depend on it are refused.
     pub(super) unbuilt: Lines,
     /// Kept and exported again, but not read.
     pub(super) kept: Lines,
-    /// Placeholders that nobody replaced, by path.
+    /// Placeholders that were not substituted, by path.
     pub(super) literals: Lines,
     /// The masked credentials of streamed users.
     pub(super) masked: Lines,
-    /// Left out, because it names what is not there.
+    /// Omitted because it refers to something that does not exist.
     pub(super) dropped: Lines,
-    /// Made, because it is held and was not there.
+    /// Created because it is mapped but not defined.
     pub(super) made: Lines,
     pub(super) users: users::Tally,
 }
 
-/// What happened to a realm.
+/// The outcome for one realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was not there and is now.
+    /// It was created.
     Created,
-    /// It was there and stays as it was.
+    /// It already existed and is unchanged.
     Skipped,
-    /// It was there and was replaced whole.
+    /// It already existed and was replaced.
     Replaced,
 }
 
-/// What an import did, and what it found.
+/// The outcome and findings of importing one realm.
 #[derive(Clone, Debug)]
 pub struct Report {
     /// The realm's name.
     pub realm: String,
-    /// What happened to it.
+    /// The outcome.
     pub outcome: Outcome,
-    /// Policies that were configured and are not built in this release, by JSON path or name. Nothing is weakened:
-    /// whoever depends on one is refused.
+    /// Policies that are configured but not built in this release, by JSON path or name. They fail closed: requests
+    /// that depend on one are refused.
     pub unbuilt: Vec<String>,
-    /// What was configured and is not built, and refuses nobody: each line says what happens without it.
+    /// Settings that are configured but not built, and cause no refusal. Each line states the effect.
     pub ignored: Vec<String>,
     /// The changes that were made because an older Keycloak wrote the file.
     pub migrated: Vec<String>,
     /// The secrets that were `**********`, by path, each with what became of it.
     pub masked: Vec<String>,
-    /// Placeholders of variables that nobody replaced, by path: they were taken to the letter.
+    /// Placeholders that were not substituted and were imported literally, by path.
     pub literals: Vec<String>,
-    /// What names something that is not there, and was left out.
+    /// References to something that does not exist, which were omitted.
     pub dropped: Vec<String>,
-    /// Roles that somebody holds and that were not there; they were made.
+    /// Roles that were created because they are mapped but not defined.
     pub made: Vec<String>,
-    /// JSON paths of what is kept, and given back by an export, but not read.
+    /// The JSON paths of fields that are stored and exported again, but not read.
     pub kept: Vec<String>,
-    /// How many clients there are.
+    /// The number of clients.
     pub clients: usize,
-    /// How many users there are.
+    /// The number of users.
     pub users: usize,
 }
 
@@ -179,23 +179,23 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.outcome {
             Outcome::Skipped => {
-                return writeln!(f, "realm {:?}: is there already, left as it is", self.realm);
+                return writeln!(f, "realm {:?}: already exists, left unchanged", self.realm);
             }
             Outcome::Created => write!(f, "realm {:?}: imported", self.realm)?,
             Outcome::Replaced => write!(f, "realm {:?}: replaced", self.realm)?,
         }
         writeln!(f, " with {} clients and {} users", self.clients, self.users)?;
         for (title, lines) in [
-            ("  NOT BUILT in this release; whoever depends on it is refused:", &self.unbuilt),
-            ("  NOT BUILT in this release; nobody is refused, things go on without it:", &self.ignored),
+            ("  NOT BUILT in this release; requests that depend on it are refused:", &self.unbuilt),
+            ("  NOT BUILT in this release; ignored, and no request is refused:", &self.ignored),
             ("  migrated, because an older Keycloak wrote the file:", &self.migrated),
             ("  secrets that are masked in the file:", &self.masked),
             (
                 "  placeholders kept as text; set the variables, and list the server's own in KEYRAFT_IMPORT_VARIABLES:",
                 &self.literals,
             ),
-            ("  left out, because it names what is not there:", &self.dropped),
-            ("  made, because it is held and was not there:", &self.made),
+            ("  omitted, because it refers to something that does not exist:", &self.dropped),
+            ("  created, because it is mapped but not defined:", &self.made),
             ("  kept and exported again, but not read:", &self.kept),
         ] {
             if !lines.is_empty() {

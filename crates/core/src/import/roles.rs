@@ -1,4 +1,4 @@
-//! Roles of the realm and its clients, and what they include.
+//! Imports realm and client roles with their composites.
 
 use keyraft_model::{Rest, Role};
 use serde_json::Value;
@@ -7,12 +7,12 @@ use super::{
     names::Names,
     shape::{entity, give_id, lists_in, members, take_list, take_object, text, texts, wrong},
 };
-use crate::{Error, image::Representation};
+use crate::{Error, realm_data::Representation};
 
-/// A role, the client that it is of, and what it includes by name.
+/// A role with its client, its composites by name, and its JSON path.
 type Named = (Role, Option<String>, Representation, String);
 
-/// Members of a role's representation that follow from others.
+/// The derived fields of a role's representation.
 const DERIVED: [&str; 4] = ["composite", "clientRole", "containerId", "client"];
 
 /// Takes the roles out of a representation.
@@ -61,7 +61,7 @@ fn with_composites((mut role, _, mut composites, path): Named, names: &Names) ->
     Ok(role)
 }
 
-/// Texts of a value that must be an array of them.
+/// Returns the strings of a value that must be an array of strings.
 pub(super) fn list_of(value: Value, path: &str) -> Result<Vec<String>, Error> {
     match value {
         Value::Array(items) => texts(items, path),

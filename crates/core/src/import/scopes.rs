@@ -1,4 +1,4 @@
-//! Client scopes, the realm's lists of them, and scope mappings of scopes and clients.
+//! Imports client scopes, the realm's default lists of them, and the scope mappings of scopes and clients.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use super::{
     roles::list_of,
     shape::{entity, give_id, members, take_list, take_object, take_texts, text, texts_in, wrong},
 };
-use crate::{Error, image::Representation, mappers::pairwise};
+use crate::{Error, realm_data::Representation, mappers::pairwise};
 
 /// Takes the client scopes out of a representation.
 pub(super) fn build(given: &mut Representation, names: &mut Names) -> Result<Vec<ClientScope>, Error> {
@@ -31,13 +31,13 @@ pub(super) fn build(given: &mut Representation, names: &mut Names) -> Result<Vec
     Ok(scopes)
 }
 
-/// Gives mappers ids, and texts in their configuration.
+/// Assigns ids to mappers and converts their configuration values to strings.
 pub(super) fn give_mapper_ids(owner: &mut Representation) {
     let mappers = owner.get_mut("protocolMappers").and_then(Value::as_array_mut);
     for mapper in mappers.into_iter().flatten().filter_map(Value::as_object_mut) {
         give_id(mapper);
         texts_in(mapper, "config");
-        // A configuration value that is null is one that is not set.
+        // A null configuration value counts as unset.
         if let Some(Value::Object(config)) = mapper.get_mut("config") {
             config.retain(|_, value| !value.is_null());
         }

@@ -1,15 +1,16 @@
-//! Reading members of a representation, with the JSON path of what is wrong.
+//! Reads the fields of a representation. Errors name the JSON path.
 
 use keyraft_model::Rest;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
-use crate::{Error, image::Representation, json::strip_nulls};
+use crate::{Error, realm_data::Representation, json::strip_nulls};
 
 /// Ids are at most this long, as in Keycloak.
 const MAX_ID: usize = 36;
 
-/// Reads an entity from an object. `null` is absent, and names that begin with `_` are ours: no caller sets them.
+/// Reads an entity from an object. `null` counts as absent, and fields that begin with `_` are internal and cannot be
+/// set.
 pub(super) fn entity<T>(mut members: Rest, path: &str) -> Result<T, Error>
 where
     T: Default + Serialize + DeserializeOwned,
@@ -26,7 +27,7 @@ where
     read.map_err(|error| wrong(&format!("{path}.{}", error.path()), &error.inner().to_string()))
 }
 
-/// Takes an array out of an object; none is an empty one.
+/// Takes an array out of an object. An absent one is empty.
 pub(super) fn take_list(members: &mut Rest, name: &str, path: &str) -> Result<Vec<Value>, Error> {
     match members.remove(name) {
         None | Some(Value::Null) => Ok(Vec::new()),
@@ -35,7 +36,7 @@ pub(super) fn take_list(members: &mut Rest, name: &str, path: &str) -> Result<Ve
     }
 }
 
-/// Takes an object out of an object; none is an empty one.
+/// Takes an object out of an object. An absent one is empty.
 pub(super) fn take_object(members: &mut Rest, name: &str, path: &str) -> Result<Representation, Error> {
     match members.remove(name) {
         None | Some(Value::Null) => Ok(Representation::new()),
@@ -44,12 +45,12 @@ pub(super) fn take_object(members: &mut Rest, name: &str, path: &str) -> Result<
     }
 }
 
-/// Takes an array of texts out of an object.
+/// Takes an array of strings out of an object.
 pub(super) fn take_texts(members: &mut Rest, name: &str, path: &str) -> Result<Vec<String>, Error> {
     texts(take_list(members, name, path)?, &format!("{path}.{name}"))
 }
 
-/// Texts of an array.
+/// Converts the elements of an array to strings.
 pub(super) fn texts(items: Vec<Value>, path: &str) -> Result<Vec<String>, Error> {
     let text = |(place, item)| match item {
         Value::String(text) => Ok(text),
@@ -58,7 +59,7 @@ pub(super) fn texts(items: Vec<Value>, path: &str) -> Result<Vec<String>, Error>
     items.into_iter().enumerate().map(text).collect()
 }
 
-/// An object of an array.
+/// Converts an array element to an object.
 pub(super) fn members(value: Value, path: &str) -> Result<Rest, Error> {
     match value {
         Value::Object(members) => Ok(members),
@@ -66,13 +67,13 @@ pub(super) fn members(value: Value, path: &str) -> Result<Rest, Error> {
     }
 }
 
-/// A text member that must be there.
+/// Returns a required string field.
 pub(super) fn text<'a>(members: &'a Rest, name: &str, path: &str) -> Result<&'a str, Error> {
     let text = members.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
     text.ok_or_else(|| wrong(&format!("{path}.{name}"), "is missing, or is not text"))
 }
 
-/// Makes texts of numbers and switches in a map of texts, as Keycloak does.
+/// Coerces numbers and booleans in a map to strings, as Keycloak does.
 pub(super) fn texts_in(members: &mut Rest, name: &str) {
     if let Some(Value::Object(map)) = members.get_mut(name) {
         map.values_mut().for_each(|value| {
@@ -83,7 +84,7 @@ pub(super) fn texts_in(members: &mut Rest, name: &str) {
     }
 }
 
-/// Makes lists of single texts in a map of lists, as Keycloak does.
+/// Wraps single strings in a multivalued map in lists, as Keycloak does.
 pub(super) fn lists_in(members: &mut Rest, name: &str) {
     if let Some(Value::Object(map)) = members.get_mut(name) {
         map.values_mut().for_each(|value| match value {
@@ -94,7 +95,7 @@ pub(super) fn lists_in(members: &mut Rest, name: &str) {
     }
 }
 
-/// Makes switches and numbers of texts, and texts of those, where the entity has the other: so does Keycloak.
+/// Coerces between strings and booleans or numbers to match the entity's field types, as Keycloak does.
 fn convert<T: Default + Serialize>(members: &mut Rest) {
     let Ok(Value::Object(usual)) = serde_json::to_value(T::default()) else { return };
     for (name, value) in members {
@@ -111,14 +112,14 @@ fn convert<T: Default + Serialize>(members: &mut Rest) {
     }
 }
 
-/// Gives an entity an id where it brings none.
+/// Assigns a random id to an entity that has none.
 pub(super) fn give_id(members: &mut Rest) {
     if members.get("id").is_none_or(Value::is_null) {
         members.insert("id".into(), Value::String(keyraft_crypto::random::uuid()));
     }
 }
 
-/// What is wrong with a member.
+/// Returns the error for an invalid value at a JSON path.
 pub(super) fn wrong(path: &str, rule: &str) -> Error {
     Error::Invalid { field: path.to_owned(), rule: rule.to_owned() }
 }

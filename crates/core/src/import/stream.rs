@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     Error,
-    image::{AT_ONCE, RealmImage, UserImage, insert_users},
+    realm_data::{AT_ONCE, RealmImage, UserImage, insert_users},
 };
 
 /// A batch ends early when its users take this many bytes of the file.
@@ -57,7 +57,7 @@ impl UserStream {
     /// Writes the users after the rest of their realm, and returns the findings about them.
     ///
     /// # Errors
-    /// [`Error::Invalid`] with the place of a user who does not fit; [`Error::Busy`]; [`Error::Unavailable`].
+    /// [`Error::Invalid`] with the location of an invalid user; [`Error::Busy`]; [`Error::Unavailable`].
     pub(super) async fn write(
         self: &Arc<Self>,
         tx: &Tx,

@@ -1,4 +1,4 @@
-//! Users with credentials, roles, groups and consents.
+//! Imports users with their credentials, roles, groups and consents.
 
 use std::collections::{HashMap, HashSet};
 
@@ -17,10 +17,10 @@ use super::{
 use crate::{
     Error,
     contents::PROTECTION,
-    image::{ClientImage, RealmImage, Representation, UserImage},
+    realm_data::{ClientImage, RealmImage, Representation, UserImage},
 };
 
-/// Members of a user's representation that follow from others, or that nobody stores.
+/// The fields of a user's representation that are derived or not stored.
 const DERIVED: [&str; 9] = [
     "totp",
     "access",
@@ -38,7 +38,7 @@ pub(super) const PLACE: &str = "_place";
 
 const OFFLINE: &str = "offline_access";
 
-/// Credentials of one user are this far apart, as in Keycloak.
+/// The gap between the priorities of a user's credentials, as in Keycloak.
 const PRIORITY_STEP: i64 = 10;
 
 /// Takes the users out of a representation.
@@ -67,7 +67,7 @@ pub(super) fn listed_twice(path: &str, username: &str) -> Error {
     wrong(path, &format!("the user {username:?} stands here twice"))
 }
 
-/// Refuses two users of one email address by their names; the database would only say that some key is taken.
+/// Rejects two users with the same email address and names them. The database would only report a duplicate key.
 pub(super) fn check_emails(image: &mut RealmImage, is_export: bool) -> Result<(), Error> {
     if image.parts.realm.duplicate_emails_allowed {
         return Ok(());
@@ -124,7 +124,7 @@ pub(super) fn add_service_accounts(
             ..User::default()
         };
         let (mut roles, groups) = (vec![default_role.clone()], default_groups.to_vec());
-        // The role by which a client that guards resources registers them.
+        // The role with which a resource server registers its resources.
         let of_client = (Some(entry.client.client_id.clone()), PROTECTION.to_owned());
         roles.extend(
             names
@@ -197,7 +197,7 @@ fn consents(given: &mut Rest, path: &str, names: &mut Names, now: UnixMs) -> Res
         let mut consent = members(value, &path)?;
         let client = names.client(text(&consent, "clientId", &path)?, &format!("{path}.clientId"))?;
         let mut granted = take_texts(&mut consent, "grantedClientScopes", &path)?;
-        // Before Keycloak 4 roles were granted; the one that is a scope now goes on as that.
+        // Before Keycloak 4, consents granted roles. The one that is now a client scope is converted to it.
         if take_texts(&mut consent, "grantedRealmRoles", &path)?.iter().any(|role| role == OFFLINE) {
             granted.push(OFFLINE.into());
         }
@@ -208,7 +208,7 @@ fn consents(given: &mut Rest, path: &str, names: &mut Names, now: UnixMs) -> Res
             match names.scopes.get(&name).cloned().or_else(of_client) {
                 Some(id) if scopes.contains(&id) => {}
                 Some(id) => scopes.push(id),
-                // What a person allowed is never widened: a scope that is gone is a scope not granted.
+                // A consent is never widened: a scope that does not exist is not granted.
                 None => names.findings.dropped.push(format!("{path}: there is no client scope {name:?}")),
             }
         }
@@ -223,7 +223,7 @@ fn consents(given: &mut Rest, path: &str, names: &mut Names, now: UnixMs) -> Res
     Ok(consents)
 }
 
-/// Reads credentials into `image`; says whether a password must be changed at the next login.
+/// Reads credentials into `data`. Returns whether the password must be changed at the next login.
 fn credentials(
     given: &mut Rest,
     path: &str,
@@ -250,10 +250,10 @@ fn credentials(
         super::credentials::renew(&mut credential);
         give_id(&mut credential);
         for name in ["secretData", "credentialData"] {
-            if let Some(data) = credential.get_mut(name)
-                && data.is_object()
+            if let Some(json) = credential.get_mut(name)
+                && json.is_object()
             {
-                *data = Value::String(data.to_string());
+                *json = Value::String(json.to_string());
             }
         }
         credential.entry("createdDate").or_insert(json!(now.0));
@@ -268,7 +268,7 @@ fn credentials(
     Ok(must_change)
 }
 
-/// Notes a password hash that this release cannot check: its owner cannot sign in with it.
+/// Reports a password hash that this release cannot verify, so that its owner cannot sign in with it.
 fn check_hash(credential: &Credential, username: &str, path: &str, names: &mut Names) {
     if matches!(credential.kind.as_str(), credential_type::PASSWORD | credential_type::PASSWORD_HISTORY)
         && let Err(error) = Hash::from_keycloak(&credential.credential_data, &credential.secret_data)

@@ -4,7 +4,7 @@ use serde_json::{Number, Value, json};
 
 use super::{Fault, shape::Shape};
 
-/// A scalar as the type that is wanted, the way Jackson coerces it.
+/// Coerces a scalar to the expected type, as Jackson does.
 pub(super) fn coerce(value: Value, shape: &Shape) -> Result<Value, Fault> {
     match (shape, value) {
         (_, Value::Null) => Ok(Value::Null),

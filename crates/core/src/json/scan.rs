@@ -1,4 +1,4 @@
-//! One pass over a body: syntax, types and members together, first fault first.
+//! Checks syntax, types and field names in one pass, and stops at the first fault.
 
 use serde_json::{Map, Number, Value};
 
@@ -31,29 +31,29 @@ pub(super) struct Scanner<'a> {
 }
 
 impl<'a> Scanner<'a> {
-    /// A reader that refuses unknown members.
+    /// Creates a reader that rejects unknown fields.
     pub(super) fn strict(bytes: &'a [u8]) -> Self {
         let bytes = without_mark(bytes);
         Self { bytes, at: 0, depth: 0, lenient: false, file: None, path: Vec::new(), cause: String::new() }
     }
 
-    /// A reader that drops unknown members of the outermost object.
+    /// Creates a reader that drops unknown fields of the outermost object.
     pub(super) fn lenient(bytes: &'a [u8]) -> Self {
         Self { lenient: true, ..Self::strict(bytes) }
     }
 
-    /// A reader of a file, which keeps unknown members.
+    /// Creates a reader of a file, which keeps unknown fields.
     pub(super) fn of_file(bytes: &'a [u8], dialect: Dialect<'a>) -> Self {
         Self { bytes, file: Some(dialect), ..Self::strict(bytes) }
     }
 
-    /// The whole document as `shape`.
+    /// Reads the whole document as `shape`.
     pub(super) fn document(mut self, shape: &Shape) -> Result<Value, Fault> {
         self.blank();
         if self.at == self.bytes.len() {
             return Err(Fault::Empty);
         }
-        // What stands behind the value is not looked at, as in Keycloak.
+        // As in Keycloak, anything after the value is ignored.
         self.value(shape)
     }
 
@@ -90,7 +90,7 @@ impl<'a> Scanner<'a> {
             && matches!(**element, Shape::OneOrMany(_))
             && !matches!(byte, b'{' | b'n')
         {
-            // Keycloak walks the members of such a value, and what is no object has none.
+            // Keycloak iterates over the fields of such a value, and a non-object has none.
             self.value(&Shape::Any)?;
             return Ok(Value::Object(Map::new()));
         }
@@ -178,7 +178,7 @@ impl<'a> Scanner<'a> {
             Some(b'-' | b'0'..=b'9') => {
                 let start = self.at;
                 let number = self.number()?;
-                // As text a number has the digits that it came with.
+                // A number that becomes a string keeps its original digits.
                 if *shape == Shape::Text {
                     return Ok(String::from_utf8_lossy(&self.bytes[start..self.at]).into());
                 }
@@ -210,8 +210,8 @@ impl<'a> Scanner<'a> {
         Fault::Broken
     }
 
-    /// The fault of an unknown member. Jackson has read the member's value when it complains: a number or a
-    /// word whole, of a text, list or object the opening sign.
+    /// Returns the fault for an unknown field. Jackson reports the position after the value's first token: a whole
+    /// number or keyword, or the opening character of a string, array or object.
     fn unrecognized(&mut self, class: &str, field: String) -> Fault {
         match self.peek() {
             Some(b'"' | b'[' | b'{') => self.at += 1,

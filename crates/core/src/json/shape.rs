@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 pub enum Shape {
     /// Anything.
     Any,
-    /// Text; numbers and booleans become text.
+    /// A string; numbers and booleans are coerced to it.
     Text,
     /// `true` or `false`, in quotes too.
     Bool,
@@ -20,21 +20,21 @@ pub enum Shape {
     Long,
     /// Any number.
     Number,
-    /// One of a few words.
+    /// An enumeration.
     Word(Vec<&'static str>),
     /// A list.
     List(Box<Shape>),
     /// A list, or a single element that becomes one.
     OneOrMany(Box<Shape>),
-    /// An object with free names.
+    /// An object with arbitrary keys.
     Map(Box<Shape>),
-    /// What is of that type; anything else is nothing: an object without members, or null.
+    /// A value of that type; any other value becomes an empty object or null.
     OrNothing(Box<Shape>),
     /// An object of a class.
     Class(&'static str),
 }
 
-/// The members of a class.
+/// The fields of a class.
 pub type Members = IndexMap<&'static str, Shape>;
 
 static CLASSES: LazyLock<HashMap<&'static str, Members>> = LazyLock::new(|| {
@@ -51,17 +51,17 @@ static CLASSES: LazyLock<HashMap<&'static str, Members>> = LazyLock::new(|| {
     classes
 });
 
-/// Every class with its members.
+/// Returns every class with its fields.
 pub fn classes() -> impl Iterator<Item = (&'static &'static str, &'static Members)> {
     CLASSES.iter()
 }
 
-/// The members of the class of that name.
+/// Returns the fields of a class.
 pub(super) fn members(class: &str) -> Option<&'static Members> {
     CLASSES.get(class)
 }
 
-/// Reads a type as `shapes.txt` writes it; `None` if it is none.
+/// Parses a type in the syntax of `shapes.txt`; `None` if it is invalid.
 pub(super) fn parse(text: &str) -> Option<Shape> {
     let inner = |open: char, close: char| text.strip_prefix(open).and_then(|rest| rest.strip_suffix(close));
     Some(match text {
@@ -89,7 +89,7 @@ pub(super) fn parse(text: &str) -> Option<Shape> {
     })
 }
 
-/// A value as its shape has it.
+/// Orders the fields of a value by its shape.
 pub(super) fn ordered(
     value: &Value,
     shape: &Shape,
@@ -116,8 +116,8 @@ pub(super) fn ordered(
     }
 }
 
-/// Types are written in `shapes.txt` and at the call sites only, never by a caller: the set of names is
-/// closed, and each is kept once.
+/// Interns a name. Types come only from `shapes.txt` and call sites, never from a request, so the set of names is
+/// bounded.
 fn leak(name: &str) -> &'static str {
     static NAMES: LazyLock<std::sync::Mutex<HashMap<String, &'static str>>> = LazyLock::new(Default::default);
     let mut names = NAMES.lock().unwrap_or_else(std::sync::PoisonError::into_inner);

@@ -11,8 +11,7 @@ use crate::{outbound::Outbound, seal};
 
 const DAY: DurationMs = DurationMs(24 * 3_600_000);
 
-/// A realm that replaces its keys after three days, with every key that a fresh one has, one on a curve, and one that
-/// somebody brought.
+/// Creates a realm with a three-day rotation period, the default keys, an elliptic curve key and an imported key.
 async fn realm(core: &Core) -> Realm {
     let given = json!({ "realm": "shop", "attributes": { DAYS: "3" } });
     let now = core.cluster.view().await.expect("views").now();
@@ -84,7 +83,7 @@ async fn a_key_that_signed_for_its_period_verifies_for_another_and_two_nodes_rep
         assert_eq!(view.keys.verifying(algorithm).count(), verifying, "{algorithm}");
     }
 
-    // The new ones are younger than they look here, by what the clock was turned on.
+    // The new keys are younger than they appear here, by the amount that the clock was advanced.
     let last = later.plus(DurationMs(4 * DAY.0));
     rotate(&core, &realm, last).await.expect("deletes");
     let third = listed(&core, &realm.id).await;

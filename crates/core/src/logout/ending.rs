@@ -38,7 +38,7 @@ pub async fn end(
     ended
 }
 
-/// As [`end`] for several sessions at once.
+/// Like [`end`] for several sessions at once.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

@@ -1,24 +1,25 @@
-//! How many messages may be on their way, and whose.
+//! Limits the number of messages in flight, per node and per realm.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use keyraft_model::RealmId;
 
-/// How many messages may be on their way from this node; half as many of one realm.
+/// The most messages in flight on this node. One realm gets at most half.
 const AT_ONCE: usize = 128;
 
-/// The realm of each message that is on its way.
+/// The realm of each message in flight.
 #[derive(Debug, Default)]
 pub(super) struct Permits(Mutex<Vec<RealmId>>);
 
-/// Room for one message, until it is dropped.
+/// The permit for one message, which is released on drop.
 pub(super) struct Permit<'a> {
     of: &'a Permits,
     realm: &'a RealmId,
 }
 
 impl Permits {
-    /// A realm gets half of what the others leave: one whose server is silent must not stop the mail of all.
+    /// Acquires a permit. A realm gets half of what the others leave, so that one unresponsive server cannot block all
+    /// mail.
     pub(super) fn take<'a>(&'a self, realm: &'a RealmId) -> Option<Permit<'a>> {
         let mut taken = self.lock();
         let own = taken.iter().filter(|holder| *holder == realm).count();

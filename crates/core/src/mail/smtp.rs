@@ -1,4 +1,4 @@
-//! A realm's `smtpServer`: the members of Keycloak's representation, read and checked.
+//! Parses and validates a realm's `smtpServer` settings.
 
 use std::{fmt, str::FromStr as _};
 
@@ -16,7 +16,7 @@ use lettre::{
 
 use super::{Cause, Connector, MailError, header};
 
-/// An SMTP server and who writes through it.
+/// An SMTP server with the sender and credentials to use.
 #[derive(Clone)]
 pub struct Smtp {
     host: String,
@@ -29,12 +29,12 @@ pub struct Smtp {
     allows_utf8: bool,
 }
 
-/// How the connection is kept secret.
+/// The connection's encryption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Security {
     None,
-    /// `starttls`: asked for, and so insisted on. Sending in clear to a server that offers no TLS, as a library
-    /// does by default, would give the message to whoever removes the offer (RFC 8314 section 4.1).
+    /// `starttls`, which is then mandatory. Falling back to clear text, as libraries do by default, would allow
+    /// STARTTLS stripping (RFC 8314 section 4.1).
     StartTls,
     /// `ssl`: TLS from the first byte.
     Tls,
@@ -51,10 +51,10 @@ impl fmt::Debug for Smtp {
 }
 
 impl Smtp {
-    /// Reads the settings. What is not set is what Keycloak takes it for: `localhost`, port 25 (465 with `ssl`).
+    /// Parses the settings, with Keycloak's defaults: `localhost` and port 25 (465 with `ssl`).
     ///
     /// # Errors
-    /// [`MailError`]: no sender, a header that cannot be, token authentication.
+    /// [`MailError`] for a missing sender, an invalid header value or token authentication.
     pub fn of(settings: &Attributes) -> Result<Self, MailError> {
         let text = |name: &str| settings.get(name).map(String::as_str).filter(|text| !text.trim().is_empty());
         let is_on = |name: &str| text(name) == Some("true");
@@ -128,12 +128,12 @@ impl Smtp {
         Ok(())
     }
 
-    /// Where the server is.
+    /// Returns the server's host.
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// Its port.
+    /// Returns the server's port.
     pub fn port(&self) -> u16 {
         self.port
     }
@@ -167,7 +167,8 @@ fn login<'a>(text: &impl Fn(&'a str) -> Option<&'a str>) -> Result<(String, Secr
     Ok((user.to_owned(), Secret::new(text("password").unwrap_or_default())))
 }
 
-/// An address for the wire: its domain in ASCII (IDNA), its local part in ASCII unless UTF-8 is allowed there.
+/// Parses an email address for SMTP. The domain is converted to ASCII (IDNA); the local part must be ASCII unless UTF-8
+/// is allowed.
 pub(super) fn address(text: &str, allows_utf8: bool) -> Option<Address> {
     let (local, domain) = text.trim().rsplit_once('@')?;
     if !local.is_ascii() && !allows_utf8 {

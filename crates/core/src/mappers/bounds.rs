@@ -1,17 +1,17 @@
-//! How large a mapper may be: what it says is worked out for every token, in the memory of all realms.
+//! Size limits of protocol mappers, which run for every token in memory that all realms share.
 
 use keyraft_model::ProtocolMapper;
 
-/// Bytes of a value that is read as JSON.
+/// The maximum size in bytes of a value that is parsed as JSON.
 pub const MAX_JSON: usize = 256 * 1024;
-/// Objects within objects of one claim. Writing them takes stack, and no reader of tokens takes many more.
+/// The maximum nesting of one claim. Serialization uses the stack, and token consumers accept little more.
 pub const MAX_DEPTH: usize = 32;
-/// Characters of a text that is copied for each role or client: room for the longest `client.role`.
+/// The maximum length of a string that is repeated for each role or client. It fits the longest `client.role`.
 pub const MAX_REPEATED: usize = 512;
-/// How often such a text may have a client's name filled in.
+/// The most client name placeholders in such a string.
 pub const MAX_FILLED: usize = 4;
 
-/// What of a mapper is beyond bounds, in words. Such a mapper does not run.
+/// Describes the limit that a mapper exceeds, if any. Such a mapper does not run.
 pub fn excess(mapper: &ProtocolMapper) -> Option<String> {
     let text = |name: &str| mapper.config(name).unwrap_or_default();
     if text("jsonType.label") == "JSON" && text("claim.value").len() > MAX_JSON {
@@ -27,7 +27,7 @@ pub fn excess(mapper: &ProtocolMapper) -> Option<String> {
     Some(format!("{name} has more than {MAX_REPEATED} characters or {MAX_FILLED} placeholders"))
 }
 
-/// The settings of that kind of mapper that multiply in a token.
+/// Returns the configuration keys of a mapper type whose values are repeated in a token.
 fn repeated(kind: &str) -> &'static [&'static str] {
     match kind {
         "oidc-usermodel-realm-role-mapper" => &["usermodel.realmRoleMapping.rolePrefix"],

@@ -1,5 +1,5 @@
-//! Subjects that differ from sector to sector (OpenID Connect Core 8.1): two applications that compare their users
-//! do not find out who is the same.
+//! Pairwise subject identifiers (OpenID Connect Core 8.1), which prevent clients of different sectors from correlating
+//! their users.
 
 use std::collections::HashSet;
 
@@ -11,26 +11,26 @@ use crate::{Core, Error, outbound::UrlSource, overlay::invalid};
 
 /// The mapper type.
 pub const KIND: &str = "oidc-sha256-pairwise-sub-mapper";
-/// What a mapper says: the secret that subjects are made with, and where the sector's redirect URIs are listed.
+/// The configuration key of the secret salt.
 pub const SALT: &str = "pairwiseSubAlgorithmSalt";
-/// See [`SALT`].
+/// The configuration key of the URL that lists the sector's redirect URIs.
 pub const SECTOR: &str = "sectorIdentifierUri";
 
-/// Why a client is in no sector. The texts are Keycloak's.
+/// The reason why a client has no sector. The texts are Keycloak's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoSector {
     /// No redirect URI names a host.
     #[error("Client redirect URIs must contain a valid host component.")]
     NoHost,
-    /// They name several.
+    /// The redirect URIs name several hosts.
     #[error(
         "Without a configured Sector Identifier URI, client redirect URIs must not contain multiple host components."
     )]
     Several,
 }
 
-/// The sector of a client: the host of its list of redirect URIs, else the one host that its redirect URIs have.
-/// `root` is what relative ones stand below.
+/// Returns a client's sector: the host of its sector identifier URI, or else the single host of its redirect URIs.
+/// Relative ones are resolved against `root`.
 ///
 /// # Errors
 /// [`NoSector`].
@@ -48,17 +48,17 @@ pub fn sector(list: Option<&str>, client: &Client, root: &str) -> Result<String,
     hosts.into_iter().next().flatten().ok_or(NoSector::NoHost)
 }
 
-/// The subject of a user in a sector, as Keycloak makes it.
+/// Computes a user's subject in a sector, as Keycloak does.
 pub fn subject(sector: &str, user: &str, salt: &str) -> String {
     digest::name_uuid(&digest::sha256([sector, user, salt].concat().as_bytes()))
 }
 
-/// Whether a subject is one of these: ids of users are random.
+/// Whether a subject is pairwise: those are version 3 UUIDs, while user ids are random.
 pub fn is_subject(text: &str) -> bool {
     text.len() == 36 && text.as_bytes()[14] == b'3'
 }
 
-/// Gives a mapper a salt if it is of this type and has none: subjects made without could be tried out.
+/// Adds a salt to a pairwise mapper that has none. Unsalted subjects could be brute-forced.
 pub(super) fn salt(mapper: &mut ProtocolMapper) {
     if mapper.protocol_mapper == KIND && mapper.config(SALT).is_none() {
         mapper.config.insert(SALT.to_owned(), random::uuid());
@@ -66,10 +66,10 @@ pub(super) fn salt(mapper: &mut ProtocolMapper) {
 }
 
 impl Core {
-    /// Refuses a client whose pairwise mappers leave open which sector it is of.
+    /// Rejects a client whose pairwise mappers have no unambiguous sector.
     ///
     /// # Errors
-    /// [`Error::Invalid`] with Keycloak's sentence.
+    /// [`Error::Invalid`] with Keycloak's message.
     pub(crate) async fn check_sector(
         &self,
         client: &Client,
@@ -88,7 +88,7 @@ impl Core {
         Ok(())
     }
 
-    /// Whoever names another's sector must be on its list (OpenID Connect Registration 5).
+    /// Checks that the sector's document lists the client's redirect URIs (OpenID Connect Registration 5).
     async fn check_list(&self, client: &Client, list: &str) -> Result<(), Error> {
         let unread = || invalid(SECTOR, "Failed to get redirect URIs from the Sector Identifier URI.");
         let text = self.outbound.get(list, UrlSource::of_client(client)).await.map_err(|_| unread())?;

@@ -1,4 +1,4 @@
-//! What an organization must be before it is kept, with Keycloak's sentences.
+//! Validates organizations, with Keycloak's error messages.
 
 use super::OrganizationInput;
 use crate::{
@@ -13,12 +13,12 @@ use keyraft_model::{Domain, Organization, OrganizationId, Rest};
 const MAX_NAME: usize = 255;
 /// Longest description.
 const MAX_DESCRIPTION: usize = 4_000;
-/// Longest address.
+/// Longest redirect URL.
 const MAX_ADDRESS: usize = 2_048;
 /// Longest label of a domain (RFC 1035, section 2.3.4).
 const MAX_LABEL: usize = 63;
 
-/// A new organization, from a representation.
+/// Builds a new organization from a representation.
 ///
 /// # Errors
 /// [`Error::Invalid`].
@@ -40,7 +40,7 @@ pub(super) fn created(view: &RealmView, given: &OrganizationInput) -> Result<Org
     filled(view, given, &made)
 }
 
-/// An organization with what a representation says of it; id and alias stay.
+/// Applies a representation to an organization. Its id and alias are kept.
 ///
 /// # Errors
 /// [`Error::Invalid`].
@@ -65,7 +65,7 @@ pub(super) fn filled(
     Ok(organization)
 }
 
-/// Where a representation leads members to.
+/// Returns the validated redirect URL of a representation.
 fn address(given: &OrganizationInput) -> Result<Option<String>, Error> {
     let Some(address) = given.redirect_url.as_deref().filter(|address| !address.is_empty()) else {
         return Ok(None);
@@ -104,16 +104,17 @@ fn domains(view: &RealmView, given: &OrganizationInput, of: &Organization) -> Re
     Ok(domains)
 }
 
-/// An address of the web as Keycloak takes it, whose host may be a pattern.
+/// Whether Keycloak accepts this as an HTTP or HTTPS URL. Its host may be a pattern.
 fn is_web(address: &str) -> bool {
-    let rest = ["http:", "https:"].iter().find_map(|scheme| address.strip_prefix(scheme));
+    let tail = ["http:", "https:"].iter().find_map(|scheme| address.strip_prefix(scheme));
     let is_of_addresses = |character: char| {
         !character.is_whitespace() && !character.is_control() && !"\"<>\\^`{|}".contains(character)
     };
-    rest.is_some_and(|rest| !rest.trim_start_matches('/').is_empty() && rest.chars().all(is_of_addresses))
+    tail.is_some_and(|tail| !tail.trim_start_matches('/').is_empty() && tail.chars().all(is_of_addresses))
 }
 
-/// Labels of letters, digits and inner hyphens, of any script; `*.` in front stands for any subdomain.
+/// Whether a name consists of labels of letters and digits in any script, with inner hyphens. A leading `*.` matches
+/// any subdomain.
 fn is_domain(name: &str) -> bool {
     let is_label = |label: &str| {
         let fits = !label.is_empty() && label.chars().count() <= MAX_LABEL;

@@ -23,8 +23,8 @@ enum Step {
 }
 
 impl Core {
-    /// Deletes an organization with its managed members. Its other members stay users, and its identity providers are
-    /// the realm's again. A large one takes several transactions; after a failure, calling it again continues the work.
+    /// Deletes an organization with its managed members. Other members keep their accounts, and its identity providers
+    /// are unlinked. A large one takes several transactions; after a failure, calling it again continues the work.
     ///
     /// # Errors
     /// [`Error::NotFound`]; [`Error::Denied`], also if a managed member has permissions that the caller lacks.

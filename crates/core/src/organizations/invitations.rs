@@ -1,7 +1,7 @@
-//! Invitations to organizations: who may be asked, and that an invitation is accepted once, by whom it was sent to.
+//! Creates and accepts invitations to organizations. An invitation is accepted at most once, and only by its recipient.
 //!
-//! An invitation is kept when its mail is on the way. Its row is all that makes its link good: deleted, replaced by
-//! another one or accepted, it takes the link with it.
+//! An invitation is stored when its email is sent. Its link is valid only while its row exists: deleting, replacing or
+//! accepting the invitation invalidates the link.
 
 use keyraft_model::{
     DurationMs, Invitation, InvitationId, Operation, Organization, OrganizationId, ResourceType, User,
@@ -28,7 +28,7 @@ use crate::{
     user_profile::is_email,
 };
 
-/// What is not there, or stands in the way.
+/// The entity kind in errors.
 const INVITATION: &str = "invitation";
 
 /// The input for inviting an email address.
@@ -314,11 +314,11 @@ impl Core {
         if deleted { Ok(()) } else { Err(Error::NotFound(INVITATION)) }
     }
 
-    /// Makes a user a member who was invited to be one, and uses the invitation up: both or neither.
+    /// Atomically adds an invited user to the organization and consumes the invitation.
     ///
     /// # Errors
-    /// [`Error::NotFound`] when it is not there any more, or was not sent to an address of his; [`Error::Conflict`]
-    /// (`member`) when he is one.
+    /// [`Error::NotFound`] if it no longer exists or was not sent to the user's email address; [`Error::Conflict`]
+    /// (`member`) if the user is already a member.
     pub async fn accept_invitation(
         &self,
         view: &RealmView,
@@ -331,7 +331,7 @@ impl Core {
                 return Err(Error::NotFound(INVITATION));
             }
             let found: Option<Versioned<User>> = users::find(&tx, realm, user).await?;
-            // The address is the proof: an invitation of another one's makes nobody a member.
+            // An invitation is valid only for the user with the invited email address.
             let found = found.filter(|found| found.value.email.as_ref() == Some(&invitation.email));
             join(&tx, view, organization, found.ok_or(Error::NotFound(INVITATION))?).await
         })

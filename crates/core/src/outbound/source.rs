@@ -1,4 +1,4 @@
-//! Tells who chose the destination of an outbound connection.
+//! Identifies the party that chose the destination of an outbound connection.
 
 use keyraft_model::{Client, client_attribute};
 

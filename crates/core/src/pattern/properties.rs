@@ -1,18 +1,18 @@
-//! Java's `\p{L}`, `\p{IsLatin}` and `\p{Alnum}`, which the engine does not know, as ranges of characters.
+//! Expands Java's `\p{L}`, `\p{IsLatin}` and `\p{Alnum}`, which the engine does not support, into character ranges.
 
 use std::fmt::Write as _;
 
 use regex_syntax::hir::{Class, HirKind};
 
-/// Properties in one expression; each may stand for hundreds of ranges.
+/// The most properties in one expression; each may expand to hundreds of ranges.
 const MAX_PROPERTIES: usize = 32;
-/// The classes of POSIX, which are of ASCII alone in Java.
+/// The POSIX classes, which are ASCII-only in Java.
 const POSIX: [&str; 13] = [
     "Lower", "Upper", "ASCII", "Alpha", "Digit", "Alnum", "Punct", "Graph", "Print", "Blank", "Cntrl",
     "XDigit", "Space",
 ];
 
-/// The expression with its properties spelt out; `None` for an unknown one, or too many.
+/// Expands the properties of an expression; `None` for an unknown one, or too many.
 pub(super) fn spelt_out(text: &str) -> Option<String> {
     let (mut out, mut in_class, mut left) = (String::new(), false, MAX_PROPERTIES);
     let mut chars = text.chars();

@@ -35,7 +35,7 @@ pub fn set_folder(folder: PathBuf) {
     FOLDER.get_or_init(|| folder);
 }
 
-/// Why a list cannot be used. The text completes "the file …".
+/// The reason why a list cannot be used. The text completes "the file …".
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BlacklistError {
     /// The folder has no such file.

@@ -1,8 +1,8 @@
-//! Password policies: a realm's line such as `length(8) and digits(1)`, read once and asked for each password.
+//! Parses and enforces a realm's password policy, such as `length(8) and digits(1)`.
 //!
-//! Keycloak's names, defaults, error keys and sentences. A policy that this server cannot keep
-//! (an unknown name, a regular expression that it cannot compile) is refused when it is set, and a stored
-//! one lets no password through: never weaker than the line says.
+//! Names, defaults, error keys and messages are Keycloak's. A policy that this server cannot enforce (an unknown name,
+//! a regular expression that does not compile) is rejected when it is set. A stored one fails closed and rejects every
+//! password.
 
 use keyraft_model::{Credential, DurationMs, UnixMs, credential_type, text};
 
@@ -16,12 +16,12 @@ pub struct PasswordPolicy {
     rules: Vec<(Name, Rule)>,
 }
 
-/// What a new password is compared with.
+/// The user data that a new password is compared with.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Subject<'a> {
-    /// The user name.
+    /// The username.
     pub username: &'a str,
-    /// The e-mail address.
+    /// The email address.
     pub email: Option<&'a str>,
 }
 
@@ -31,7 +31,7 @@ pub struct Subject<'a> {
 pub struct Violation {
     /// Keycloak's message key, such as `invalidPasswordMinLengthMessage`.
     pub key: &'static str,
-    /// What stands in for `{0}`.
+    /// The value for `{0}`.
     pub argument: Option<i64>,
 }
 
@@ -51,10 +51,10 @@ enum Rule {
     NotEmail,
     Pattern(Pattern),
     Blacklist(Blacklist),
-    /// Kept elsewhere or beside the password itself: `passwordHistory`, `hashIterations`, ….
+    /// A setting that is enforced elsewhere: `passwordHistory`, `hashIterations`, ….
     Setting(i64),
     HashAlgorithm(String),
-    /// Cannot be kept, so nothing passes.
+    /// A policy that cannot be enforced and so rejects every password.
     Unkept,
 }
 
@@ -68,18 +68,18 @@ impl PasswordPolicy {
     /// Reads a policy line that is about to be stored.
     ///
     /// # Errors
-    /// Keycloak's sentence about the first policy that it would refuse, or that this server cannot keep.
+    /// Keycloak's message for the first policy that it would reject, or that this server cannot enforce.
     pub fn parse(line: &str) -> Result<Self, String> {
         Self::read(line, |_, sentence| Err(sentence))
     }
 
-    /// Reads a stored policy line; what cannot be kept lets no password through.
+    /// Parses a stored policy line. A policy that cannot be enforced rejects every password.
     pub fn of(line: Option<&str>) -> Self {
         let unkept = |name, _| Ok(Some((name, Rule::Unkept)));
         Self::read(line.unwrap_or_default(), unkept).unwrap_or_default()
     }
 
-    /// The policies of a line that cannot be kept, as they are written.
+    /// Returns the policies of a line that cannot be enforced, as they are written.
     pub fn unkept(line: &str) -> impl Iterator<Item = &str> {
         line.split(" and ").map(str::trim).filter(|entry| Self::parse(entry).is_err())
     }
@@ -103,7 +103,7 @@ impl PasswordPolicy {
                 },
             };
             if let Some((name, rule)) = read {
-                // A policy that is named twice counts as written last, patterns alone add up.
+                // If a policy is named twice, the last one wins. Only patterns accumulate.
                 rules.retain(|(other, _)| *other != name || name == "regexPattern");
                 rules.push((name, rule));
             }
@@ -113,7 +113,7 @@ impl PasswordPolicy {
         Ok(Self { rules })
     }
 
-    /// A policy line as Keycloak gives it back: one blank around `and`, each policy once.
+    /// Normalizes a policy line as Keycloak does: one space around `and`, and each policy once.
     pub fn canonical(line: &str) -> String {
         let mut kept: Vec<(&str, String)> = Vec::new();
         for (name, config) in entries(line) {
@@ -126,10 +126,10 @@ impl PasswordPolicy {
         kept.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join(" and ")
     }
 
-    /// Checks a password but for its history, which takes the stored hashes.
+    /// Checks a password, except against the history, which needs the stored hashes.
     ///
     /// # Errors
-    /// The first policy that it breaks.
+    /// The first violated policy.
     pub async fn check(&self, password: &str, subject: Subject<'_>) -> Result<(), Violation> {
         for (_, rule) in &self.rules {
             rule.check(password, subject).await?;
@@ -140,7 +140,7 @@ impl PasswordPolicy {
     /// Checks that this node can use the blacklist file that the policy names, if any.
     ///
     /// # Errors
-    /// A sentence that names the file and its problem.
+    /// A message that names the file and its problem.
     pub async fn check_files(&self) -> Result<(), String> {
         for (name, rule) in &self.rules {
             if let Rule::Blacklist(list) = rule {
@@ -151,29 +151,29 @@ impl PasswordPolicy {
         Ok(())
     }
 
-    /// How many of the last passwords, the present one included, must not be used again.
+    /// Returns the number of recent passwords, including the current one, that must not be reused.
     pub fn history(&self) -> Option<usize> {
         self.setting("passwordHistory")
             .and_then(|count| usize::try_from(count).ok())
             .filter(|count| *count > 0)
     }
 
-    /// For how many days a password must not be used again.
+    /// Returns the number of days for which a password must not be reused.
     pub fn age_days(&self) -> Option<i64> {
         self.setting("passwordAge").filter(|days| *days > 0)
     }
 
-    /// After how many days a password must be changed.
+    /// Returns the number of days after which a password must be changed.
     pub fn expires_after_days(&self) -> Option<i64> {
         self.setting("forceExpiredPasswordChange").filter(|days| *days > 0)
     }
 
-    /// Cost of new hashes; the algorithm's own default without.
+    /// Returns the iterations for new hashes, or `None` for the algorithm's default.
     pub fn hash_iterations(&self) -> Option<u32> {
         self.setting("hashIterations").and_then(|count| u32::try_from(count).ok()).filter(|count| *count > 0)
     }
 
-    /// Algorithm of new hashes, by Keycloak's name; `argon2` without.
+    /// Returns Keycloak's name of the algorithm for new hashes, or `None` for `argon2`.
     pub fn hash_algorithm(&self) -> Option<&str> {
         self.rules.iter().find_map(|(_, rule)| match rule {
             Rule::HashAlgorithm(algorithm) => Some(algorithm.as_str()),
@@ -193,12 +193,12 @@ impl PasswordPolicy {
             .is_some_and(|days| now.since(created) > DurationMs::from_secs(days.saturating_mul(86_400)))
     }
 
-    /// Seconds since the last proof after which a password change asks for a new one, where the policy says so.
+    /// Returns the seconds since the last authentication after which a password change requires a new one, if set.
     pub fn max_auth_age_secs(&self) -> Option<i64> {
         self.setting("maxAuthAge").filter(|secs| *secs >= 0)
     }
 
-    /// How many recovery codes may be left before the person is warned.
+    /// Returns the number of remaining recovery codes at which the user is warned.
     pub fn recovery_codes_warning_threshold(&self) -> i64 {
         self.setting("recoveryCodesWarningThreshold").unwrap_or(4)
     }
@@ -216,17 +216,17 @@ impl Violation {
         Self { key, argument }
     }
 
-    /// A password of the last `count` ones.
+    /// The violation for reusing one of the last `count` passwords.
     pub fn history(count: usize) -> Self {
         Self::new("invalidPasswordHistoryMessage", i64::try_from(count).ok())
     }
 
-    /// A password used within the days that `passwordAge` names, or one that a policy refuses unsaid.
+    /// The violation for reuse within `passwordAge`, and for any rejection without a message of its own.
     pub fn generic() -> Self {
         Self::new("invalidPasswordGenericMessage", None)
     }
 
-    /// Keycloak's English sentence.
+    /// Returns Keycloak's English message.
     pub fn sentence(&self) -> String {
         let text = match self.key {
             "invalidPasswordMinLengthMessage" => "minimum length {0}.",
@@ -293,7 +293,7 @@ impl Rule {
     }
 }
 
-/// The policies of a line, by name and with what stands in their brackets.
+/// Splits a line into policy names and their arguments.
 fn entries(line: &str) -> impl Iterator<Item = (&str, Option<&str>)> {
     let entries = line.split(" and ").map(str::trim).filter(|entry| !entry.is_empty());
     entries.map(|entry| match entry.find('(') {

@@ -1,4 +1,4 @@
-//! What a realm's settings must not say.
+//! Validates a realm's settings.
 
 use keyraft_model::Realm;
 
@@ -9,20 +9,20 @@ use crate::{
     user_profile::is_email,
 };
 
-/// Characters of URLs, which neither a realm's name nor a locale has.
+/// The reserved URL characters, which neither a realm's name nor a locale may contain.
 const RESERVED: &str = ":/?#[]@!$&()*+,;=\\";
 
-/// What a locale has besides none of.
+/// The additional characters that a locale must not contain.
 const RESERVED_IN_LOCALES: &str = "%{}";
 
-/// What a sender's address may not be, as Keycloak says it.
+/// The second part of Keycloak's message for an invalid sender address.
 const NO_UTF8: &str = "If the address contains UTF-8 characters in the local part please ensure the SMTP server \
     supports the SMTPUTF8 extension and enable 'Allow UTF-8' in the email realm configuration.";
 
 /// Refuses settings that contradict each other or the realm.
 ///
 /// # Errors
-/// [`Error::Invalid`] with Keycloak's sentence.
+/// [`Error::Invalid`] with Keycloak's message.
 pub(super) fn check(realm: &Realm, view: &RealmView) -> Result<(), Error> {
     if !is_ssl_required(&realm.ssl_required) {
         return Err(invalid("sslRequired", "Invalid value for sslRequired"));
@@ -61,7 +61,7 @@ fn none_of(reserved: &str, field: &str, name: &str) -> Result<(), Error> {
     }
 }
 
-/// A client's part of a session does not outlive the session. Seconds; 0: as long as it.
+/// Checks that client session timeouts do not exceed those of the SSO session. They are in seconds, and 0 inherits.
 fn check_times(realm: &Realm) -> Result<(), Error> {
     if realm.client_session_idle_timeout > realm.sso_session_idle_timeout {
         let sentence = "Client Session Idle Timeout cannot be greater than Realm SSO Idle Timeout.";
@@ -91,7 +91,7 @@ fn check_brute_force(realm: &Realm) -> Result<(), Error> {
     }
 }
 
-/// Whether it is a setting of `sslRequired`, in any case.
+/// Whether a value is valid for `sslRequired`, ignoring case.
 pub(super) fn is_ssl_required(value: &str) -> bool {
     ["all", "external", "none"].iter().any(|known| value.eq_ignore_ascii_case(known))
 }

@@ -1,4 +1,4 @@
-//! A realm's settings: what a change keeps.
+//! Merges a representation into a realm's settings.
 
 use std::hash::Hash;
 
@@ -18,10 +18,10 @@ use crate::{
     policies::password::PasswordPolicy,
 };
 
-/// Which authenticator apps fit: follows from the policy, whatever a caller says.
+/// The compatible authenticator apps. They are derived from the OTP policy, whatever the request says.
 const APPS: &str = "otpSupportedApplications";
 
-/// Members that a realm is not laid over with: rows of their own, read apart, or never changed so.
+/// The fields that are not merged: they are separate rows, are handled separately, or cannot be updated.
 pub(super) const APART: [&str; 45] = [
     "id",
     "attributes",
@@ -70,7 +70,7 @@ pub(super) const APART: [&str; 45] = [
     "passwordCredentialGrantAllowed",
 ];
 
-/// Attributes that every realm has, with their first values: a change that does not name one brings it back.
+/// The attributes that every realm has, with their defaults. An update that omits one resets it.
 const LASTING: [(&str, &str); 7] = [
     (realm_attribute::CIBA_TOKEN_DELIVERY_MODE, "poll"),
     (realm_attribute::CIBA_EXPIRES_IN, "120"),
@@ -106,7 +106,7 @@ pub(super) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
         );
     }
     realm.rest.retain(|name, value| name != "requiredCredentials" || *value != json!([]));
-    // Headers that do not come stay as they are.
+    // Omitted headers are kept.
     for (name, value) in input.browser_security_headers.iter().flat_map(|headers| &headers.0) {
         match value {
             Some(value) => drop(realm.browser_security_headers.insert(name.clone(), value.clone())),
@@ -115,7 +115,7 @@ pub(super) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
     }
     if let Some(server) = &input.smtp_server {
         realm.smtp_server = unmasked(server.to_attributes(), &current.smtp_server)?;
-        // A server that wants no sign-in is told nobody's name.
+        // Drop the credentials of a server that needs no authentication.
         if realm.smtp_server.get("auth").is_none_or(|auth| auth != "true") {
             let is_of_sign_in = |name: &str| {
                 matches!(name, "user" | "password" | "authType") || name.starts_with("authToken")
@@ -132,10 +132,10 @@ pub(super) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
     Ok(realm)
 }
 
-/// The settings of a mail server with the stored secrets in the place of their masks.
+/// Replaces the masked secrets in SMTP settings with the stored ones.
 ///
-/// They stay where they are: with another server in the settings, whoever may change them would be sent a password
-/// that he cannot read.
+/// This is rejected if the server changes. Otherwise an administrator could exfiltrate a password that they cannot
+/// read.
 fn unmasked(mut given: Attributes, stored: &Attributes) -> Result<Attributes, Error> {
     for name in Realm::SMTP_SECRETS {
         if given.get(name).is_none_or(|value| value != MASKED) {
@@ -153,9 +153,10 @@ fn unmasked(mut given: Attributes, stored: &Attributes) -> Result<Attributes, Er
     Ok(given)
 }
 
-/// A policy is one thing: what does not come of it has its first value, and what comes without the member that
-/// names the policy is passed over. Parts of the policy of one-time codes that do not come stay as they are, where
-/// Keycloak sets them to zero, which no code fits.
+/// Normalizes the policy fields of an update. A policy is replaced as a whole: omitted fields get their defaults, and
+/// all are ignored without the field that names the policy.
+///
+/// Omitted fields of the OTP policy are kept. Keycloak sets them to zero, which no OTP can match.
 fn settle_policies(fields: &mut Rest, input: &RealmInput) {
     if input.otp_policy_type.is_none() {
         fields.retain(|name, _| !name.starts_with("otpPolicy"));
@@ -170,15 +171,15 @@ fn settle_policies(fields: &mut Rest, input: &RealmInput) {
     }
 }
 
-/// Attributes that came replace those that are there; those that every realm has come back with their first
-/// values, and the members that are attributes underneath follow them.
+/// Replaces the attributes if the update has any. Those that every realm has are reset to their defaults, and fields
+/// that are backed by attributes follow them.
 fn settle_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error> {
     if let Some(attributes) = &input.attributes {
         realm.attributes = attributes.to_attributes();
     }
     for (name, first) in LASTING {
         let said = input.attributes.as_ref().and_then(|attributes| attributes.0.get(name)?.as_deref());
-        // Those of devices are said by the members below alone.
+        // The device settings are set only through the fields below.
         let said = said.filter(|said| !said.is_empty() && !name.starts_with("oauth2Device"));
         realm.attributes.insert(name.to_owned(), said.unwrap_or(first).to_owned());
     }
@@ -231,13 +232,13 @@ fn settle_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error>
     Ok(())
 }
 
-/// Whether one of the realm's doors led somewhere and would not any more.
+/// Whether an update would clear a flow binding that was set.
 fn loses_flow(current: &Realm, changed: &Realm) -> bool {
     let mut flows = current.bound_flows().into_iter().zip(changed.bound_flows());
     flows.any(|(before, after)| after.is_empty() && !before.is_empty())
 }
 
-/// What comes twice counts once, and a list of policies that is not there is empty.
+/// Removes duplicates from lists, and makes an absent list of policies empty.
 fn settle_lists(realm: &mut Realm) {
     fn distinct<T: Eq + Hash>(list: &mut Vec<T>) {
         *list = std::mem::take(list).into_iter().collect::<IndexSet<_>>().into_iter().collect();
@@ -246,13 +247,13 @@ fn settle_lists(realm: &mut Realm) {
     realm.supported_locales.iter_mut().for_each(distinct);
     realm.supported_locales.take_if(|locales| locales.is_empty());
     for (name, list) in [("clientProfiles", "profiles"), ("clientPolicies", "policies")] {
-        if let Some(Value::Object(kept)) = realm.rest.get_mut(name) {
+        if let Some(Value::Object(kept)) = realm.extra.get_mut(name) {
             kept.entry(list).or_insert(json!([]));
         }
     }
 }
 
-/// The authenticator apps that can make codes of the realm's policy, as Keycloak lists them.
+/// Returns the authenticator apps that support the realm's OTP policy, as Keycloak lists them.
 fn apps(realm: &Realm) -> Value {
     let is_plain = realm.otp_policy_digits == 6 && realm.otp_policy_algorithm == "HmacSHA1";
     let is_totp = realm.otp_policy_type == "totp";
@@ -329,7 +330,7 @@ mod tests {
         let blank = |name: &str| changed(&realm, &input(&json!({name: ""})));
 
         assert!(matches!(blank("browserFlow"), Err(Error::Invalid { .. })));
-        // There was none before: what was read may be written back.
+        // It was empty before, so a representation that was read can be written back.
         assert!(blank("dockerAuthenticationFlow").is_ok());
     }
 
@@ -348,7 +349,7 @@ mod tests {
         let realm = Realm { otp_policy_digits: 6, otp_policy_period: 30, ..Realm::default() };
 
         let same = under(&realm, &json!({"otpPolicyDigits": 8, "webAuthnPolicyRpId": "x"}));
-        assert_eq!((same.otp_policy_digits, same.rest.get("webAuthnPolicyRpId")), (6, None));
+        assert_eq!((same.otp_policy_digits, same.extra.get("webAuthnPolicyRpId")), (6, None));
         let other = json!({"otpPolicyType": "hotp", "otpPolicyDigits": 8, "webAuthnPolicyRpEntityName": "n"});
         let other = under(&realm, &other);
         assert_eq!((other.otp_policy_digits, other.otp_policy_period), (8, 30));

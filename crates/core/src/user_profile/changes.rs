@@ -1,8 +1,8 @@
-//! What events say of a profile that changed.
+//! Builds the event details of a profile update.
 
 use keyraft_model::MultiAttributes;
 
-/// What the event says of a change: names and address before and after, where they differ.
+/// Returns the previous and updated names and email address, where they differ.
 pub fn changes(before: &MultiAttributes, after: &MultiAttributes) -> Vec<(String, String)> {
     let first = |values: &MultiAttributes, name: &str| {
         values.get(name).and_then(|values| values.first()).cloned().unwrap_or_default()

@@ -1,4 +1,4 @@
-//! What a profile's configuration must be before it is stored.
+//! Validates a user profile configuration before it is stored.
 
 use std::{collections::HashSet, fmt::Write as _};
 
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{Attribute, UserProfile, validators};
 use crate::pattern::Pattern;
 
-/// Keycloak's sentences about everything that is wrong with a profile.
+/// Returns Keycloak's message for each error in a profile.
 pub(super) fn faults(profile: &UserProfile, scopes: &[&str]) -> Vec<String> {
     let Some(attributes) = &profile.attributes else { return vec![] };
     let mut faults = Vec::new();

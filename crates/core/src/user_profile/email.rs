@@ -1,10 +1,10 @@
-//! The syntax of e-mail addresses that a profile takes.
+//! Validates the syntax of email addresses.
 
-/// Longest local part that Keycloak takes unless a validator says otherwise.
+/// The longest local part that Keycloak accepts unless a validator says otherwise.
 pub(super) const MAX_LOCAL: usize = 64;
 
-/// Whether `text` is an address as RFC 5321 section 4.1.2 writes it, with letters of any script, but without
-/// comments: atoms or a quoted text, `@`, a host name or an address literal.
+/// Whether `text` is an email address (RFC 5321 section 4.1.2) with letters of any script and no comments: atoms or a
+/// quoted string, `@`, and a host name or address literal.
 pub fn is_email(text: &str) -> bool {
     is_email_within(text, MAX_LOCAL)
 }

@@ -1,4 +1,4 @@
-//! What forms and consoles are told about a profile, as Keycloak's `UserProfileMetadata`.
+//! Describes a profile to forms and consoles, as Keycloak's `UserProfileMetadata`.
 
 use keyraft_model::user_attribute;
 use serde_json::{Map, Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use super::{Attribute, Editor, LOCALE, UserProfile};
 
 impl UserProfile {
-    /// The attributes that `editor` sees with their rules. `username_editable` is false for a user whose name
+    /// Returns the attributes that `editor` may view, with their rules. `username_editable` is false if the username
     /// may not change.
     pub fn metadata(&self, editor: Editor, username_editable: bool) -> Value {
         let seen = self.attributes().filter(|attribute| self.may_view(&attribute.name, editor));
@@ -29,7 +29,7 @@ fn attribute_metadata(attribute: &Attribute, editor: Editor, username_editable: 
     let mut shown = Map::new();
     shown.insert("name".into(), attribute.name.clone().into());
     let usual = || match attribute.name.as_str() {
-        // The two that one signs in with have names of their own.
+        // `username` and `email` have built-in display names.
         name @ (user_attribute::USERNAME | user_attribute::EMAIL) => format!("${{{name}}}"),
         name => name.to_owned(),
     };

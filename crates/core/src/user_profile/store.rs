@@ -1,4 +1,4 @@
-//! Keeping a realm's user profile: a component, once it was changed.
+//! Stores a realm's user profile as a component once it was changed.
 
 use keyraft_model::{Component, ComponentId, Operation, ResourceType, component::USER_PROFILE_PROVIDER};
 use keyraft_store::components;
@@ -29,7 +29,7 @@ impl Core {
         let profile = UserProfile::parse(&input.to_object(), &scopes)
             .map_err(|sentence| invalid("profile", sentence))?;
         let text = serde_json::to_string(&profile)
-            .map_err(|error| Error::Internal(format!("a profile does not serialise: {error}")))?;
+            .map_err(|error| Error::Internal(format!("failed to serialize the user profile: {error}")))?;
         let (of, text) = (&realm.realm.id, &text);
         let audit =
             actor.audit(realm, Operation::Update, ResourceType::UserProfile, "users/profile").input(input);

@@ -1,4 +1,4 @@
-//! The answers here are those of the original for the same changes.
+//! The expected results are Keycloak's for the same changes.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! The rules that an attribute may carry: Keycloak's validators by name.
+//! Implements Keycloak's attribute validators.
 
 use serde_json::Value;
 
@@ -18,10 +18,10 @@ pub(super) fn exists(id: &str, attribute: &str) -> bool {
         || INTERNAL.iter().any(|(known, only)| *known == id && only.is_none_or(|only| only == attribute))
 }
 
-/// Those that name each value that they do not let pass; the others stop at the first.
+/// The validators that report each invalid value. The others stop at the first.
 const THOROUGH: [&str; 3] = ["email", "uri", "iso-date"];
 
-/// What the values of an attribute break.
+/// Returns the violations in an attribute's values.
 pub(super) fn faults(attribute: &Attribute, required: bool, values: &[String]) -> Vec<Fault> {
     let mut faults: Vec<Fault> = count(attribute, required, values).into_iter().collect();
     for (name, rules) in &attribute.validations {
@@ -100,7 +100,7 @@ fn broken(validator: &str, rules: &Rest, value: &str) -> Option<Broken> {
     }
 }
 
-/// What says that there must be a value.
+/// Returns the violation of a validator that requires a value.
 fn missing(validator: &str, values: &[String]) -> Option<Broken> {
     let none = values.is_empty().then(|| Value::Array(vec![]));
     match validator {
@@ -114,7 +114,7 @@ fn missing(validator: &str, values: &[String]) -> Option<Broken> {
     }
 }
 
-/// A configured number: JSON number or text.
+/// Reads a configured number, which may be a string.
 pub(super) fn number(rules: &Rest, name: &str) -> Option<f64> {
     match rules.get(name)? {
         Value::Number(number) => number.as_f64(),
@@ -123,7 +123,7 @@ pub(super) fn number(rules: &Rest, name: &str) -> Option<f64> {
     }
 }
 
-/// Whether a configured switch is on, as boolean or as text.
+/// Whether a configured boolean, which may be a string, is true.
 fn is_on(rules: &Rest, name: &str) -> bool {
     rules.get(name).is_some_and(|value| value.as_bool().unwrap_or(false) || value.as_str() == Some("true"))
 }
@@ -133,7 +133,7 @@ fn is_on_by_default(rules: &Rest, name: &str) -> bool {
     !rules.contains_key(name) || is_on(rules, name)
 }
 
-/// A number as Keycloak prints it among parameters: whole without a point.
+/// Formats a number as Keycloak does in message parameters: an integer has no decimal point.
 #[expect(clippy::cast_possible_truncation, reason = "only whole numbers of a range that i64 holds are cast")]
 fn plain(number: f64) -> Value {
     if number.fract() == 0.0 && number.abs() < 9.0e15 {
@@ -152,7 +152,7 @@ fn as_size(number: f64) -> usize {
     number as usize
 }
 
-/// A broken range: which of the three messages depends on the bounds that are configured.
+/// Returns the violation of a range. The configured bounds select one of the three messages.
 fn out_of_range(
     (least, most): (Option<f64>, Option<f64>),
     messages: [&str; 3],
@@ -252,7 +252,8 @@ fn is_date(year: u16, month: u16, day: u16) -> bool {
     jiff::civil::Date::new((year % 400).cast_signed(), month, day).is_ok()
 }
 
-/// Characters that neither a user name nor a person's name has: they mean something in HTML, LDAP, paths or SQL.
+/// Characters that are prohibited in usernames and personal names, because they have a meaning in HTML, LDAP, paths or
+/// SQL.
 const PROHIBITED: &str = "<>&\"$%!#?§;*~/\\|^=[]{}()";
 
 fn is_person_name(value: &str) -> bool {
@@ -267,7 +268,7 @@ fn is_username(value: &str) -> bool {
         .any(|c| PROHIBITED.contains(c) || "',:`".contains(c) || c.is_whitespace() || c.is_control())
 }
 
-/// Whether all letters are Latin: a user name of look-alikes from other scripts could pass for another's.
+/// Whether all letters are Latin. This prevents homograph attacks with look-alikes from other scripts.
 fn is_latin(value: &str) -> bool {
     value.chars().all(|c| match c {
         '\0'..='\u{2af}'

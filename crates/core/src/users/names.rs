@@ -1,11 +1,13 @@
-//! Which names and addresses are free: a name may be another's address where people sign in by either.
+//! Checks that a username and email address are unique. With email login, a username can conflict with another user's
+//! email address.
 
 use keyraft_model::{MultiAttributes, User, UserId, text as fold, user_attribute};
 use keyraft_store::{Source, Versioned, users};
 
 use crate::{Error, RealmView};
 
-/// Refuses a user name or address that another user than `own` has; when both are taken the address is named.
+/// Rejects a username or email address that a user other than `own` has. If both are taken, the email address is
+/// reported.
 ///
 /// # Errors
 /// [`Error::Conflict`] (`email`, `username`).

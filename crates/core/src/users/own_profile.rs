@@ -1,4 +1,4 @@
-//! What a person changes of his own profile, laid over it as it stands when it is written.
+//! Applies a user's changes to their own profile, as stored when the transaction runs.
 
 use keyraft_model::{MultiAttributes, UserId};
 use keyraft_store::users;
@@ -24,14 +24,14 @@ impl Core {
         realm: &RealmView,
         user: &UserId,
         scopes: &[String],
-        given: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
+        update: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
     ) -> Result<(), Error> {
         actor.require_self(realm, user)?;
-        let (of, settings, given) = (&realm.realm.id, &realm.realm, &given);
+        let (of, settings, update) = (&realm.realm.id, &realm.realm, &update);
         self.write(async |tx| {
             let mut found = users::find(&tx, of, user).await?.ok_or(Error::NotFound("user"))?;
             let stored = user_profile::values_of(&found.value);
-            let given = given(&stored);
+            let given = update(&stored);
             names::are_free(&tx, realm, &given, Some(user)).await?;
             let values = realm.profile().check(&Change {
                 editor: Editor::User,

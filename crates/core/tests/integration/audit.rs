@@ -1,4 +1,4 @@
-//! There is no change without its event, and no event without its change.
+//! A change and its admin event are written atomically.
 
 use keyraft_core::{actor::Actor, events::AdminFilter, groups::GroupInput};
 
@@ -16,7 +16,7 @@ async fn a_change_that_is_refused_leaves_no_event() {
 
         let mut outcomes = Vec::new();
         for _ in 0..2 {
-            // The view is that of before, so that the database refuses the second.
+            // The view is stale, so that the database rejects the second group.
             let made = core.create_group(&actor, &realm, None, &group).await;
             let events =
                 core.list_admin_events(&Actor::system(), &realm, &AdminFilter::default(), (0, 9)).await;

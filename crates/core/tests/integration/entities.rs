@@ -1,4 +1,5 @@
-//! Entities on every node: a change is seen everywhere at once, and what was read serves while the database is away.
+//! Entity caches: a change is visible on every node at once, and cached entities are served while the database is
+//! unavailable.
 
 use std::time::Duration;
 
@@ -8,12 +9,12 @@ use keyraft_crypto::password::{self, HashParameters};
 use keyraft_model::{Credential, User, UserId};
 use keyraft_store::{Db, changes, clients, realms, users};
 
-use crate::support::{Folder, Place, cluster, fill, node, stop, store, within};
+use crate::support::{Folder, TestDatabase, cluster, fill, node, stop, store, within};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_one_node_changes_the_other_has_when_the_writer_is_answered() {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
+    for place in TestDatabase::each(&folder) {
         let Two { here, there, .. } = Two::nodes(&place, &folder).await;
         for round in 0..20 {
             let (realm, known) = (here.realm("lab").await, there.realm("lab").await);
@@ -48,7 +49,7 @@ async fn what_one_node_changes_the_other_has_when_the_writer_is_answered() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_one_node_is_told_to_forget_every_node_reads_anew() {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
+    for place in TestDatabase::each(&folder) {
         let Two { shared, here, there, .. } = Two::nodes(&place, &folder).await;
         let realm = here.realm("lab").await.expect("reads").expect("is");
         let known = there.realm("lab").await.expect("reads").expect("is");
@@ -68,7 +69,7 @@ async fn what_one_node_is_told_to_forget_every_node_reads_anew() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_name_and_a_credential_that_one_node_gives_on_count_at_the_other_at_once() {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
+    for place in TestDatabase::each(&folder) {
         let Two { here, there, .. } = Two::nodes(&place, &folder).await;
         let realm = here.realm("lab").await.expect("reads").expect("is");
         let (lab, alice, bob) = (&realm.realm.id, UserId::from("alice"), UserId::from("bob"));
@@ -99,7 +100,7 @@ async fn a_name_and_a_credential_that_one_node_gives_on_count_at_the_other_at_on
 #[tokio::test(flavor = "multi_thread")]
 async fn a_decoy_is_the_same_for_each_spelling_and_of_the_kind_that_its_user_holds() {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
+    for place in TestDatabase::each(&folder) {
         let Two { here, there, .. } = Two::nodes(&place, &folder).await;
         let (realm, alice) = (here.realm("lab").await.expect("reads").expect("is"), UserId::from("alice"));
         let decoy = async |user, name| here.decoy(&realm, user, name).await.expect("draws");
@@ -125,7 +126,7 @@ async fn a_decoy_is_the_same_for_each_spelling_and_of_the_kind_that_its_user_hol
 
 /// Two nodes over one log and one database.
 struct Two {
-    /// The database as a command beside the server has it.
+    /// A separate database handle, like that of a CLI command beside the server.
     beside: Db,
     shared: Cluster,
     here: Core,
@@ -133,7 +134,7 @@ struct Two {
 }
 
 impl Two {
-    async fn nodes(place: &Place, folder: &Folder) -> Self {
+    async fn nodes(place: &TestDatabase, folder: &Folder) -> Self {
         let beside = store(place).await;
         fill(&beside).await;
         let shared = cluster(&folder.join(place.name()), &beside).await;
@@ -150,8 +151,8 @@ fn name(round: u32) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_whose_node_died_before_telling_is_everywhere_within_two_seconds() {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
-        // It commits and tells nobody: a node that was killed in between, or a command that runs beside the server.
+    for place in TestDatabase::each(&folder) {
+        // Commits without publishing, like a node that was killed in between or a CLI command beside the server.
         let Two { beside, shared, here, there } = Two::nodes(&place, &folder).await;
         let realm = here.realm("lab").await.expect("reads").expect("is");
         there.realm("lab").await.expect("reads").expect("is");
@@ -170,13 +171,13 @@ async fn a_change_whose_node_died_before_telling_is_everywhere_within_two_second
         }
         let is_told =
             async || shared.change_of("realm", &realm.realm.id, "lab").is_some_and(|told| told.ver > ver);
-        within(Duration::from_secs(2), "the change is told", is_told).await;
-        // Both nodes may have been at it; by then neither is.
+        within(Duration::from_secs(2), "the change is published", is_told).await;
+        // Both nodes may have been publishing it; after this pause neither is.
         tokio::time::sleep(Duration::from_millis(1_100)).await;
         let told = shared.changes_seq();
         tokio::time::sleep(Duration::from_millis(2_500)).await;
         assert_eq!(shared.changes_seq(), told, "what was told is not told again");
-        let (left, _) = changes::list(&beside, &changes::Place::default(), 10).await.expect("reads");
+        let (left, _) = changes::list(&beside, &changes::Cursor::default(), 10).await.expect("reads");
         assert!(!left.is_empty(), "the row tells a node that lost the answer to its COMMIT");
         there.store.close().await;
         stop(here).await;
@@ -186,15 +187,15 @@ async fn a_change_whose_node_died_before_telling_is_everywhere_within_two_second
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_read_serves_while_the_database_is_away_and_after_a_restart() {
     let folder = Folder::new();
-    let Some(place) = Place::server(&folder) else { return };
-    let Place::Server(server) = &place else { return };
+    let Some(place) = TestDatabase::server(&folder) else { return };
+    let TestDatabase::Server(server) = &place else { return };
     fill(&store(&place).await).await;
     let core = node(&place, &folder.join("node"), None).await;
     let realm = core.realm("lab").await.expect("reads").expect("is");
     core.client(&realm, "shop").await.expect("reads").expect("is");
     core.find_user(&realm, "alice").await.expect("reads").expect("is");
     let files = async || count_files(&folder.join("node").join("copies")) >= 5;
-    within(Duration::from_secs(5), "the copies are written", files).await;
+    within(Duration::from_secs(5), "the disk cache is written", files).await;
 
     server.stop();
     core.caches.drop_all(&realm.realm.id);

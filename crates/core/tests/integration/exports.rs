@@ -1,4 +1,4 @@
-//! What is imported is exported again; what is fresh is what Keycloak exports of a fresh realm.
+//! Imports round-trip through exports, and a new realm's export matches Keycloak's.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Jobs in the background: one node does them, and another when that one is gone.
+//! Background jobs run on one node, and another node takes over when it fails.
 
 use std::{
     sync::{
@@ -38,7 +38,7 @@ async fn one_node_does_the_jobs_and_another_takes_over_when_it_is_gone() {
         every,
         round: Arc::new(|_| {
             HERE.fetch_add(1, Ordering::SeqCst);
-            // A round that panics is not the last.
+            // A round that panics is retried.
             Box::pin(async { panic!("as bad as it gets") })
         }),
     };
@@ -58,14 +58,14 @@ async fn one_node_does_the_jobs_and_another_takes_over_when_it_is_gone() {
     tokio::time::sleep(Duration::from_secs(4)).await;
     assert_eq!(count(&THERE), 0, "while the first prolongs its lease");
 
-    // Its lease runs out, for nobody prolongs it.
+    // Its lease expires, because it is no longer renewed.
     first.abort();
     within(Duration::from_secs(12), "the second node works", async || count(&THERE) > 5).await;
     let done = count(&HERE);
     within(Duration::from_secs(5), "goes on", async || count(&THERE) > 50).await;
     assert_eq!(count(&HERE), done, "the first has stopped by itself");
 
-    // Given back while its loop still runs, as a node does that stops.
+    // Released while its task still runs, as during a shutdown.
     jobs::give_back(&there).await;
     tokio::time::timeout(Duration::from_secs(5), second).await.expect("its loop ends").expect("in order");
     assert!(shared.view().await.expect("views").lease("jobs").is_none(), "and has not taken it again");

@@ -1,4 +1,4 @@
-//! Who changes one thing leaves everything else as it stands by then, whatever he had read before.
+//! An update changes only its own fields, even if it was based on a stale read.
 
 use keyraft_core::{
     Core, Error,
@@ -80,7 +80,7 @@ async fn a_person_keeps_what_he_did_not_type() {
             let typed = |stored: &keyraft_model::MultiAttributes| {
                 let mut given = stored.clone();
                 given.insert("firstName".into(), vec![name.clone()]);
-                // What a profile asks of a person, where nobody gave it yet.
+                // Fill in the attributes that the profile requires, if they are still missing.
                 given.entry("email".into()).or_insert_with(|| vec![address.clone()]);
                 given.entry("lastName".into()).or_insert_with(|| vec!["Liddell".into()]);
                 given

@@ -1,4 +1,4 @@
-//! Realms from nothing and from files, in a real store.
+//! Realm creation and import against a real store.
 
 use std::path::PathBuf;
 

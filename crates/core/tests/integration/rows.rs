@@ -1,4 +1,4 @@
-//! The database behind the maps: rows follow, come back, and are never the newer word by mistake.
+//! Session persistence: rows follow the replicated maps, restore them, and never override newer state.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,7 +9,7 @@ use keyraft_cluster::{
     handle,
     session::{Kind, Limits, Notes, UserSession},
 };
-use keyraft_core::{Core, rows::Rows, sessions::Started};
+use keyraft_core::{Core, database_backing::Rows, sessions::Started};
 use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
 use keyraft_store::{clients, sessions};
 
@@ -75,7 +75,7 @@ async fn sign_in(core: &Core, user: &str, with: Option<NewCode>) -> UserSession 
     }
 }
 
-/// What is answered as soon as there is room in memory.
+/// Retries an operation until the replicated state has capacity.
 async fn with_room<T>(mut ask: impl AsyncFnMut() -> Result<T, keyraft_core::Error>) -> T {
     let began = std::time::Instant::now();
     loop {
@@ -103,7 +103,7 @@ async fn is_flushed(core: &Core) -> bool {
     core.sessions.view().await.expect("views").dirty_count() == 0
 }
 
-/// What is in memory and what the rows say of the realm, each by handle.
+/// Returns the realm's sessions in memory and in the database, each sorted by id.
 async fn both(core: &Core) -> (Vec<UserSession>, Vec<UserSession>) {
     let view = core.sessions.view().await.expect("views");
     let mut memory: Vec<_> =
@@ -148,7 +148,7 @@ async fn all_disks_lost_and_the_sessions_are_back_but_no_code_is() {
         assert!(find(&fenced.sid).await.expect("reads").is_none(), "{}: signed out by a fence", place.name());
         assert!(matches!(redeem(&core, &kept.sid, 1).await, Redemption::Unknown), "a used code");
         assert!(core.sessions.view().await.expect("views").epoch_began().is_some());
-        // What is new in the new epoch is flushed over the old rows.
+        // Changes in the new epoch overwrite the old rows.
         core.sessions.end(&kept.sid, Kind::Online).await.expect("ends");
         within(Duration::from_secs(5), "the end is flushed", async || is_flushed(&core).await).await;
         let row = sessions::find(&core.store, &kept.sid, false).await.expect("reads").expect("is");
@@ -193,14 +193,14 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() {
 
         let now = core.sessions.view().await.expect("views").now();
         for (step, end) in ends.iter().enumerate() {
-            // Half the idle time is what a row may be behind memory; the least idle time of the realm's is 0.5 h.
+            // A row may lag behind memory by half the idle timeout; the realm's shortest is 0.5 h.
             assert!(end.0 > now.0, "{}, step {step}: {ends:?} at {now:?}", place.name());
         }
         stop(core).await;
     }
 }
 
-/// When the row of a session says that it ends, once nothing waits to be written.
+/// Returns the expiry in a session's row, once everything is flushed.
 async fn stored_end(core: &Core, sid: &str) -> UnixMs {
     within(Duration::from_secs(5), "all is flushed", async || is_flushed(core).await).await;
     sessions::find(&core.store, sid, false).await.expect("reads").expect("has a row").expires
@@ -281,7 +281,7 @@ async fn a_row_that_the_database_refuses_holds_up_no_other() {
     let place = Place::File(folder.join("k.db"));
     fill(&store(&place).await).await;
     let core = node(&place, &folder.join("node"), None).await;
-    // No database takes a NUL: a session, an end and a fence.
+    // No database accepts a NUL. Try it in a session, an ended session and a fence.
     sign_in(&core, "a\0", None).await;
     let ended = sign_in(&core, "b\0", None).await;
     core.sessions.end(&ended.sid, Kind::Online).await.expect("ends");
@@ -352,7 +352,7 @@ async fn sessions_that_memory_has_no_room_for_wait_in_their_rows_and_no_marker_g
         let early = sign_in(&core, "alice", Some(code(1))).await;
         assert!(matches!(redeem(&core, &early.sid, 1).await, Redemption::Redeemed { .. }));
 
-        // A realm that is alone may hold half of the bound, which is less than these take.
+        // A single realm may use half of the capacity, which is less than these sessions need.
         let mut sids = vec![early.sid.clone()];
         for number in 0..600 {
             let user = format!("user-{number}");
@@ -394,7 +394,7 @@ async fn counts_are_right_while_some_sessions_are_in_rows_alone() {
         for number in 0..12 {
             sids.push(sign_in(&core, &format!("user-{}", number % 5), None).await.sid);
         }
-        // An end that only a row remembers counts for nothing.
+        // An ended session that remains only as a row is not counted.
         core.sessions.end(&sids[11], Kind::Online).await.expect("ends");
         within(Duration::from_secs(5), "all is flushed", async || is_flushed(&core).await).await;
         stop(core).await;
@@ -409,7 +409,7 @@ async fn counts_are_right_while_some_sessions_are_in_rows_alone() {
             async || core.sessions.view().await.expect("views").count_of_realm(&lab(), Kind::Online);
         assert_eq!((count().await.expect("counts"), in_memory().await), (11, 0), "all are rows");
 
-        // Some are brought back by their use, two of those end, and one is new.
+        // Some are reloaded by being used, two of those end, and one is new.
         for sid in &sids[..5] {
             assert!(core.sessions.find(&realm, sid, Kind::Online).await.expect("reads").is_some());
         }

@@ -1,5 +1,5 @@
-//! Nodes for tests: cores over one database and one cluster; the database is a file or a throwaway PostgreSQL that can
-//! be stopped. Where PostgreSQL's programs are not installed, tests on it are skipped and say so.
+//! Test nodes: cores over one database and one cluster. The database is a file or a temporary PostgreSQL that can be
+//! stopped. If PostgreSQL is not installed, its tests are skipped with a message.
 
 use std::{
     path::{Path, PathBuf},
@@ -14,17 +14,17 @@ use keyraft_core::{
     actor::{Actor, Principal},
     changes,
     copies::Copies,
+    database_backing::Rows,
     jobs,
     loops::Pulse,
     outbound::Outbound,
-    rows::Rows,
     seal::{self, Opened},
 };
 use keyraft_crypto::{password::Hasher, seal::MasterKeys};
 use keyraft_model::{Client, Realm, Role, User};
 use keyraft_store::{Db, RolesOf, Settings, clients, realms, role_lists, roles, users};
 
-/// A folder that goes when the test does.
+/// A temporary folder that is deleted on drop.
 pub(crate) struct Folder(pub(crate) PathBuf);
 
 impl Folder {
@@ -45,14 +45,14 @@ impl Drop for Folder {
     }
 }
 
-/// Where a test's database is.
+/// A test's database.
 pub(crate) enum Place {
     File(PathBuf),
     Server(Postgres),
 }
 
 impl Place {
-    /// A file, and a server where there is one.
+    /// Returns a SQLite file, and a PostgreSQL server if it is installed.
     pub(crate) fn each(folder: &Folder) -> Vec<Self> {
         let mut places = vec![Self::File(folder.join("k.db"))];
         match Postgres::start(folder.join("pg")) {
@@ -62,7 +62,7 @@ impl Place {
         places
     }
 
-    /// A server, where there is one.
+    /// Returns a PostgreSQL server if it is installed.
     pub(crate) fn server(folder: &Folder) -> Option<Self> {
         Self::each(folder).into_iter().find(|place| matches!(place, Self::Server(_)))
     }
@@ -90,19 +90,19 @@ pub(crate) fn masters() -> MasterKeys {
     MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough")
 }
 
-/// A database handle of its own, as a command beside the server has.
+/// Opens a separate database handle, like that of a CLI command beside the server.
 pub(crate) async fn store(place: &Place) -> Db {
     seal::open_store(&place.settings(), &masters(), "beside").await.expect("opens").0
 }
 
-/// The sessions' maps of a node in a folder, with rows in that store.
+/// Opens a node's replicated maps in a folder, backed by that store.
 pub(crate) async fn cluster(folder: &Path, store: &Db) -> Cluster {
     let mut settings = keyraft_cluster::Settings::new(folder);
     settings.backing = Some(Arc::new(Rows::new(store.clone())));
     Cluster::open(settings).await.expect("opens")
 }
 
-/// A node: its store, opened even if the database is away, and its copies in `folder`.
+/// Opens a node with its disk cache in `folder`, even if the database is unavailable.
 pub(crate) async fn node(place: &Place, folder: &Path, shared: Option<Cluster>) -> Core {
     let kept = folder.join("data.keys");
     let opened = seal::open_store_or_kept(&place.settings(), &masters(), "node", &kept).await.expect("opens");
@@ -127,13 +127,13 @@ pub(crate) async fn node(place: &Place, folder: &Path, shared: Option<Cluster>) 
     core
 }
 
-/// Stops a node in order.
+/// Shuts a node down gracefully.
 pub(crate) async fn stop(core: Core) {
     core.cluster.shutdown().await.expect("stops");
     core.store.close().await;
 }
 
-/// The realm `lab` with the client `shop` and the user alice.
+/// Creates the realm `lab` with the client `shop` and the user alice.
 pub(crate) async fn fill(store: &Db) {
     let realm = Realm {
         id: "lab".into(),
@@ -191,7 +191,7 @@ pub(crate) async fn audited_administrator(core: &Core) -> Actor {
     administrator(core, &core.realm("lab").await.expect("reads").expect("exists"), "admin").await
 }
 
-/// Waits for something that is to come true within `limit`; says how long it took.
+/// Waits up to `limit` for a condition, and returns the time that it took.
 pub(crate) async fn within(limit: Duration, what: &str, mut is_so: impl AsyncFnMut() -> bool) -> Duration {
     let began = Instant::now();
     while !is_so().await {
@@ -245,7 +245,7 @@ impl Postgres {
         self.run("pg_ctl", &["-D", &self.data(), "-m", "immediate", "-w", "stop"]);
     }
 
-    /// Starts it on the data that is there.
+    /// Restarts it on the existing data.
     pub(crate) fn resume(&self) {
         let options = format!("-k {} -c listen_addresses= -c fsync=off", self.folder.display());
         let log = self.folder.join("server.log").display().to_string();

@@ -1,4 +1,4 @@
-//! JSON objects without duplicate members.
+//! Parses JSON objects and rejects duplicate fields.
 
 use std::fmt;
 
@@ -6,8 +6,8 @@ use serde::Deserialize;
 use serde::de::{self, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
-/// Reads a JSON object and refuses duplicate members at any depth: two readers of one token could otherwise
-/// each believe another of two values (RFC 7515 §4, RFC 7519 §4).
+/// Parses a JSON object and rejects duplicate fields at any depth. Otherwise two parsers could read different values
+/// from the same token (RFC 7515 §4, RFC 7519 §4).
 pub fn parse_object(json: &[u8]) -> Option<Map<String, Value>> {
     match serde_json::from_slice::<Strict>(json) {
         Ok(Strict(Value::Object(object))) => Some(object),

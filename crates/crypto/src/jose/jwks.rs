@@ -1,4 +1,4 @@
-//! JWK Sets of others.
+//! Parses the JWK Sets of other parties.
 
 use serde_json::Value;
 
@@ -6,14 +6,14 @@ use super::json;
 use crate::Error;
 use crate::keys::VerifyingKey;
 
-/// Keys taken from one set; what comes after them is ignored.
+/// The maximum number of keys read from one set; further keys are ignored.
 const MAX_KEYS: usize = 64;
 
-/// Reads the signature keys of a JWK Set (RFC 7517 §5). Entries of unknown kinds, uses or algorithms are
-/// skipped, as the RFC asks; so are entries that hold private parts.
+/// Parses the signature keys of a JWK Set (RFC 7517 §5). Skips entries with an unknown type, use or algorithm, as the
+/// RFC requires, and entries with private parameters.
 ///
 /// # Errors
-/// `JwksMalformed` when the text is no JSON object with an array `keys`.
+/// `JwksMalformed` when the text is not a JSON object with an array `keys`.
 pub fn parse_jwks(text: &str) -> Result<Vec<VerifyingKey>, Error> {
     let set = json::parse_object(text.as_bytes()).ok_or(Error::JwksMalformed)?;
     let entries = set.get("keys").and_then(Value::as_array).ok_or(Error::JwksMalformed)?;

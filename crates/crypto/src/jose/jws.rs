@@ -11,25 +11,25 @@ use super::{inbound, json};
 use crate::keys::{Algorithm, SigningKey, VerifyingKey};
 use crate::{Error, encoding};
 
-/// The longest token that is looked at, in bytes.
+/// The maximum size of a token, in bytes.
 pub const MAX_TOKEN_BYTES: usize = 64 * 1024;
 
 /// The most signature checks that one token may cost.
 const MAX_TRIES: usize = 8;
 
-/// What goes into a token's header beside `alg`.
+/// The header parameters of a token other than `alg`.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct HeaderFields<'a> {
     /// Media type of the token (`JWT`, `at+jwt`, `logout+jwt`); left out when `None`.
     pub typ: Option<&'a str>,
-    /// Another `kid` than the key's own.
+    /// A `kid` that overrides the key's own.
     pub kid: Option<&'a str>,
-    /// Further members, in order.
+    /// Additional parameters, in order.
     pub extra: &'a [(&'a str, Value)],
 }
 
 impl<'a> HeaderFields<'a> {
-    /// A header with this `typ` and the key's own `kid`.
+    /// Creates a header with this `typ` and the key's own `kid`.
     pub fn typ(typ: &'a str) -> Self {
         Self { typ: Some(typ), ..Self::default() }
     }
@@ -55,10 +55,10 @@ pub fn sign(key: &SigningKey, header: HeaderFields<'_>, claims: &impl Serialize)
     Ok(token)
 }
 
-/// Room for the header and the claims of most tokens.
+/// A buffer size that fits the header and the claims of most tokens.
 const USUAL_BYTES: usize = 2_048;
 
-/// A signature of RSA with 4096 bits as text, and what parts the parts.
+/// The encoded length of a 4096-bit RSA signature, plus the separators.
 const MAX_SIGNATURE_CHARS: usize = 700;
 
 /// The header that is signed.
@@ -81,7 +81,7 @@ impl Serialize for Members<'_> {
     }
 }
 
-/// A token's header: every member as it came.
+/// A token's header, with every parameter as received.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Header(Map<String, Value>);
 
@@ -90,28 +90,28 @@ impl Header {
         self.0.get(name).and_then(Value::as_str)
     }
 
-    /// The `alg` member; empty when absent.
+    /// Returns the `alg` parameter, or an empty string if it is absent.
     pub fn alg(&self) -> &str {
         self.text("alg").unwrap_or_default()
     }
 
-    /// The `kid` member.
+    /// Returns the `kid` parameter.
     pub fn kid(&self) -> Option<&str> {
         self.text("kid")
     }
 
-    /// The `typ` member.
+    /// Returns the `typ` parameter.
     pub fn typ(&self) -> Option<&str> {
         self.text("typ")
     }
 
-    /// Any member.
+    /// Returns a parameter by name.
     pub fn get(&self, name: &str) -> Option<&Value> {
         self.0.get(name)
     }
 }
 
-/// A token taken apart and not verified: good for finding out whose key to verify with, for nothing else.
+/// A decoded but unverified token. Use it only to find the key to verify it with.
 pub struct Unverified<'a> {
     /// The header.
     pub header: Header,
@@ -127,10 +127,10 @@ impl fmt::Debug for Unverified<'_> {
     }
 }
 
-/// A token whose signature holds. Times, issuer and audience are the caller's to check.
+/// A token with a valid signature. The caller must check its times, issuer and audience.
 #[derive(Clone)]
 pub struct Verified {
-    /// The header, its signature checked.
+    /// The verified header.
     pub header: Header,
     /// The algorithm that was used.
     pub algorithm: Algorithm,
@@ -139,7 +139,7 @@ pub struct Verified {
 }
 
 impl Verified {
-    /// The claims as a type of the caller's.
+    /// Deserializes the claims into the caller's type.
     ///
     /// # Errors
     /// `ClaimsUnexpected` when they have another shape.
@@ -154,7 +154,7 @@ impl fmt::Debug for Verified {
     }
 }
 
-/// Takes a compact JWS apart without verifying it.
+/// Decodes a compact JWS without verifying it.
 ///
 /// # Errors
 /// `TokenTooLarge`; `TokenMalformed`.
@@ -177,8 +177,8 @@ pub fn decode_unverified(token: &str) -> Result<Unverified<'_>, Error> {
 
 /// Verifies a compact JWS against the caller's keys and algorithms.
 ///
-/// A `kid` in the header narrows the candidates to keys of that id and keys that have none; `jwk`, `jku` and
-/// their like are ignored: a token must not bring its own key.
+/// A `kid` in the header narrows the candidates to keys with that id and keys without an id. `jwk`, `jku` and similar
+/// parameters are ignored: a token must not supply its own key.
 ///
 /// # Errors
 /// `TokenTooLarge`, `TokenMalformed`; `AlgorithmNotAllowed` (which `none` always is); `CriticalExtension`;
@@ -217,8 +217,8 @@ fn verify_with<'k>(
         .copied()
         .find(|algorithm| algorithm.as_str() == header.alg())
         .ok_or_else(|| Error::AlgorithmNotAllowed(header.alg().chars().take(32).collect()))?;
-    // RFC 7515 §4.1.11: an extension that is not understood must not be passed over. `b64` (RFC 7797) changes
-    // what is signed, so it counts even when the token forgets to call it critical.
+    // RFC 7515 §4.1.11: an unsupported critical extension must not be ignored. `b64` (RFC 7797) changes the signing
+    // input, so it is rejected even if the token does not list it in `crit`.
     if header.get("crit").is_some() || header.get("b64").is_some() {
         return Err(Error::CriticalExtension);
     }

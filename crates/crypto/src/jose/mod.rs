@@ -1,8 +1,8 @@
 //! Compact signed tokens (JWS, RFC 7515) over JSON claims (JWT, RFC 7519), and JWK Sets.
 //!
-//! A token is verified with the keys and the algorithms that the caller names: nothing in the token chooses
-//! either. Refused: `none`, algorithms outside the caller's list, `crit`, duplicate JSON members, non-canonical
-//! base64url, more than 64 KiB. `jwk`, `jku`, `x5c` and `x5u` in a header are data, never keys.
+//! A token is verified with the caller's keys and algorithms; nothing in the token chooses either. These are rejected:
+//! `none`, algorithms outside the caller's list, `crit`, duplicate JSON fields, non-canonical base64url, and tokens
+//! above 64 KiB. `jwk`, `jku`, `x5c` and `x5u` in a header are never used as keys.
 
 mod half_hash;
 mod inbound;

@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-/// The whole seconds of a JSON number, which may have a fraction or an exponent. Saturates at the limits of `i64`.
+/// Returns the whole seconds of a JSON number, which may have a fraction or an exponent. Saturates at the limits of
+/// `i64`.
 #[expect(clippy::cast_possible_truncation, reason = "the cast saturates")]
 pub fn numeric_date(value: &Value) -> Option<i64> {
     value.as_i64().or_else(|| value.as_f64().map(|secs| secs as i64))

@@ -14,7 +14,7 @@ fn hmac_key(algorithm: Algorithm) -> SigningKey {
     SigningKey::hmac(b"a secret that is shared", "shared", algorithm).unwrap()
 }
 
-/// A token of exactly these texts, with a right signature.
+/// Builds a validly signed token from exactly this header and these claims.
 fn raw(key: &SigningKey, header: &str, claims: &str) -> String {
     let signed = [header, claims].map(|part| encoding::base64url(part.as_bytes())).join(".");
     let signature = encoding::base64url(&key.sign(signed.as_bytes()).unwrap());

@@ -1,4 +1,4 @@
-//! Names of signature algorithms (RFC 7518 §3.1, RFC 8037) and what each is made of.
+//! Signature algorithms (RFC 7518 §3.1, RFC 8037) and their hash functions and curves.
 
 use std::fmt;
 use std::str::FromStr;
@@ -38,7 +38,7 @@ pub enum Curve {
 
 /// The hash function inside a signature algorithm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
+#[expect(missing_docs, reason = "the names are self-explanatory")]
 pub enum HashFunction {
     Sha256,
     Sha384,
@@ -80,7 +80,7 @@ impl Algorithm {
     /// The algorithms keyed by a shared secret.
     pub const SYMMETRIC: [Self; 3] = [Self::HS256, Self::HS384, Self::HS512];
 
-    /// The `alg` value.
+    /// Returns the `alg` value.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::RS256 => "RS256",
@@ -104,7 +104,7 @@ impl Algorithm {
         self.hmac().is_some()
     }
 
-    /// The hash function, for `at_hash` and its like. `EdDSA` counts as SHA-512, as in Keycloak.
+    /// Returns the hash function for `at_hash` and similar claims. `EdDSA` uses SHA-512, as in Keycloak.
     pub fn hash_function(self) -> HashFunction {
         match self {
             Self::RS256 | Self::PS256 | Self::ES256 | Self::HS256 => HashFunction::Sha256,
@@ -113,7 +113,7 @@ impl Algorithm {
         }
     }
 
-    /// The curve that an ECDSA algorithm is bound to (RFC 7518 §3.4).
+    /// Returns the curve that an ECDSA algorithm is bound to (RFC 7518 §3.4).
     pub fn curve(self) -> Option<Curve> {
         match self {
             Self::ES256 => Some(Curve::P256),
@@ -123,7 +123,7 @@ impl Algorithm {
         }
     }
 
-    /// How to sign with RSA, for RSA algorithms.
+    /// Returns the signature encoding of an RSA algorithm.
     pub(crate) fn rsa_encoding(self) -> Option<&'static dyn signature::RsaEncoding> {
         match self {
             Self::RS256 => Some(&signature::RSA_PKCS1_SHA256),
@@ -136,7 +136,7 @@ impl Algorithm {
         }
     }
 
-    /// How to verify with RSA, for RSA algorithms. 2048 bits at least.
+    /// Returns the verification parameters of an RSA algorithm, which require at least 2048 bits.
     pub(crate) fn rsa_parameters(self) -> Option<&'static signature::RsaParameters> {
         match self {
             Self::RS256 => Some(&signature::RSA_PKCS1_2048_8192_SHA256),
@@ -149,7 +149,7 @@ impl Algorithm {
         }
     }
 
-    /// The HMAC, for symmetric algorithms.
+    /// Returns the HMAC of a symmetric algorithm.
     pub(crate) fn hmac(self) -> Option<hmac::Algorithm> {
         match self {
             Self::HS256 => Some(hmac::HMAC_SHA256),
@@ -163,7 +163,7 @@ impl Algorithm {
 impl FromStr for Algorithm {
     type Err = Error;
 
-    /// Reads an `alg` value; case matters (RFC 7515 §4.1.1).
+    /// Parses an `alg` value, which is case-sensitive (RFC 7515 §4.1.1).
     fn from_str(name: &str) -> Result<Self, Error> {
         Self::ALL
             .into_iter()
@@ -182,7 +182,7 @@ impl Curve {
     /// Every curve.
     pub const ALL: [Self; 3] = [Self::P256, Self::P384, Self::P521];
 
-    /// The `crv` value.
+    /// Returns the `crv` value.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::P256 => "P-256",
@@ -191,7 +191,7 @@ impl Curve {
         }
     }
 
-    /// The ECDSA algorithm of this curve.
+    /// Returns the ECDSA algorithm of this curve.
     pub fn algorithm(self) -> Algorithm {
         match self {
             Self::P256 => Algorithm::ES256,
@@ -200,7 +200,7 @@ impl Curve {
         }
     }
 
-    /// Bytes of one coordinate.
+    /// Returns the length of one coordinate in bytes.
     pub(crate) fn coordinate_len(self) -> usize {
         match self {
             Self::P256 => 32,
@@ -209,7 +209,7 @@ impl Curve {
         }
     }
 
-    /// Content of the curve's object identifier.
+    /// Returns the DER content of the curve's object identifier.
     pub(crate) fn oid(self) -> &'static [u8] {
         match self {
             Self::P256 => &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07],

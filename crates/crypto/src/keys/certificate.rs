@@ -6,12 +6,12 @@ use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, date_time_ymd
 
 use crate::Error;
 
-/// How long certificates of realms are good.
+/// The validity period of realm certificates.
 pub(super) const TEN_YEARS: Duration = Duration::from_hours(3_652 * 24);
-/// How far back validity starts: clocks of relying parties differ. Keycloak's 100 s.
+/// The time by which validity is backdated to allow for clock skew: 100 s, as in Keycloak.
 const BACKDATE: Duration = Duration::from_secs(100);
 
-/// A certificate `CN=<name>` in DER, signed by its own key, valid for `lifetime` from `now_secs` (Unix seconds).
+/// Creates a self-signed DER certificate `CN=<name>` that is valid for `lifetime` from `now_secs` (Unix seconds).
 pub(super) fn self_signed(
     pkcs8: &[u8],
     name: &str,

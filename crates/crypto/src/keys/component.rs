@@ -7,13 +7,13 @@ use super::material::{KeyMaterial, Kind};
 use crate::{Error, der, encoding};
 
 impl KeyMaterial {
-    /// Reads the key that a component's config holds; `get` gives the first value of a config name.
+    /// Reads the key from a component's config; `get` returns the first value of a config entry.
     ///
-    /// Private keys are base64 DER (PKCS#1 or PKCS#8) or PEM. `None` when the config holds no key yet: a
-    /// generated kind of component comes without one when an administrator makes it.
+    /// Private keys are base64 DER (PKCS#1 or PKCS#8) or PEM. Returns `None` if the config has no key yet, as when an
+    /// administrator creates a component of a generating provider.
     ///
     /// # Errors
-    /// `KeyUnusable` when a member is there and cannot be read.
+    /// `KeyUnusable` when an entry is present but cannot be parsed.
     pub fn from_component<'a>(get: impl Fn(&str) -> Option<&'a str>) -> Result<Option<Self>, Error> {
         let get = |name: &str| get(name).filter(|value| !value.is_empty());
         let kid = get("kid").map(str::to_owned);
@@ -43,7 +43,7 @@ impl KeyMaterial {
         Ok(Self { kid, kind: Kind::Secret(Zeroizing::new(secret)), certificate: None })
     }
 
-    /// The members of the component config that hold this key, as Keycloak writes them.
+    /// Returns the component config entries that hold this key, as Keycloak writes them.
     ///
     /// # Errors
     /// As [`KeyMaterial::public_key`].

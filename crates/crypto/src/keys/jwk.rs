@@ -5,9 +5,9 @@ use serde::Serialize;
 use super::public::PublicKey;
 use crate::{digest, encoding};
 
-/// One entry of the published JWK Set, its members in Keycloak's order.
+/// One entry of the published JWK Set, with its fields in Keycloak's order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[expect(missing_docs, reason = "the members are those of RFC 7517 and RFC 7518")]
+#[expect(missing_docs, reason = "the fields are those of RFC 7517 and RFC 7518")]
 pub struct Jwk {
     pub kid: String,
     pub kty: &'static str,
@@ -34,7 +34,7 @@ enum Numbers {
 }
 
 impl Jwk {
-    /// Renders a public key with its certificate (DER); `purpose` is the `use` member.
+    /// Renders a public key with its certificate (DER); `purpose` is the `use` parameter.
     pub fn render(
         key: &PublicKey,
         kid: &str,

@@ -1,4 +1,4 @@
-//! What a realm stores of a key: the private part, its certificate and its id.
+//! The stored form of a realm key: the private key, its certificate and its id.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ use crate::{Error, der, encoding, random};
 
 /// Sizes of RSA keys that may be generated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[expect(missing_docs, reason = "the names say it")]
+#[expect(missing_docs, reason = "the names are self-explanatory")]
 pub enum RsaBits {
     #[default]
     B2048,
@@ -41,7 +41,7 @@ impl RsaBits {
 
 /// A private key or secret as a realm's key component holds it.
 ///
-/// Read and written as Keycloak's component config; turned into a [`SigningKey`] to be used.
+/// It is read and written as Keycloak's component config, and converted to a [`SigningKey`] for use.
 #[derive(Clone)]
 pub struct KeyMaterial {
     pub(super) kid: String,
@@ -64,7 +64,7 @@ pub(super) enum Kind {
 const GENERATION_FAILED: Error = Error::KeyUnusable("it could not be generated");
 
 impl KeyMaterial {
-    /// A new RSA key with a self-signed certificate `CN=<name>` that starts at `now_secs` (Unix seconds).
+    /// Generates an RSA key with a self-signed certificate `CN=<name>` that is valid from `now_secs` (Unix seconds).
     ///
     /// Takes 40 to 80 ms and more for larger keys: keep it off the async threads.
     ///
@@ -82,10 +82,10 @@ impl KeyMaterial {
         Self::rsa(pkcs8.as_ref(), Some(certificate), None)
     }
 
-    /// The same RSA key with a self-signed certificate `CN=<name>` that starts at `now_secs` (Unix seconds).
+    /// Adds a self-signed certificate `CN=<name>`, valid from `now_secs` (Unix seconds), to this RSA key.
     ///
     /// # Errors
-    /// `KeyUnusable` for a key that is no RSA key, or when the library fails.
+    /// `KeyUnusable` for a key that is not an RSA key, or when the library fails.
     pub fn certified(self, name: &str, now_secs: u64) -> Result<Self, Error> {
         let Kind::Rsa(pkcs1) = &self.kind else {
             return Err(Error::KeyUnusable("certificates are made for RSA keys"));
@@ -95,7 +95,7 @@ impl KeyMaterial {
         Ok(Self { certificate: Some(certificate), ..self })
     }
 
-    /// As [`KeyMaterial::generate_rsa`], its certificate good for `lifetime` alone.
+    /// Generates a key like [`KeyMaterial::generate_rsa`], with a certificate that is valid only for `lifetime`.
     ///
     /// # Errors
     /// `KeyUnusable` when the library fails.
@@ -112,7 +112,7 @@ impl KeyMaterial {
         Ok(Self { certificate: Some(certificate), ..made })
     }
 
-    /// The private part in DER: PKCS#1 of an RSA key, PKCS#8 of another; nothing for a secret.
+    /// Returns the private key in DER: PKCS#1 for RSA, otherwise PKCS#8; `None` for a secret.
     pub fn private_der(&self) -> Option<&[u8]> {
         match &self.kind {
             Kind::Rsa(der) | Kind::Ec { pkcs8: der, .. } | Kind::Ed25519(der) => Some(der),
@@ -120,7 +120,7 @@ impl KeyMaterial {
         }
     }
 
-    /// A new key on a NIST curve, for signatures.
+    /// Generates a signature key on a NIST curve.
     ///
     /// # Errors
     /// `KeyUnusable` when the library fails.
@@ -128,7 +128,7 @@ impl KeyMaterial {
         Self::generate_on(curve, false)
     }
 
-    /// A new key on a NIST curve, for key agreement (`ECDH-ES`).
+    /// Generates a key agreement (`ECDH-ES`) key on a NIST curve.
     ///
     /// # Errors
     /// `KeyUnusable` when the library fails.
@@ -142,7 +142,7 @@ impl KeyMaterial {
         Self::ec(curve, pkcs8.as_ref(), agreement, None)
     }
 
-    /// A new Ed25519 key.
+    /// Generates an Ed25519 key.
     ///
     /// # Errors
     /// `KeyUnusable` when the library fails.
@@ -152,14 +152,14 @@ impl KeyMaterial {
         Self::ed25519(pkcs8.as_ref())
     }
 
-    /// A new random secret of `n_bytes` for HMAC or AES, its id a UUID.
+    /// Generates a random HMAC or AES secret of `n_bytes`, with a UUID as its id.
     pub fn generate_secret(n_bytes: usize) -> Self {
         let mut secret = Zeroizing::new(vec![0; n_bytes]);
         random::fill(&mut secret);
         Self { kid: random::uuid(), kind: Kind::Secret(secret), certificate: None }
     }
 
-    /// An RSA key from PKCS#8 or PKCS#1.
+    /// Parses an RSA key from PKCS#8 or PKCS#1.
     pub(super) fn rsa(der: &[u8], certificate: Option<Vec<u8>>, kid: Option<String>) -> Result<Self, Error> {
         let pkcs1 = Zeroizing::new(der::inside_pkcs8(der).unwrap_or(der).to_vec());
         let pair = rsa_pair(&pkcs1)?;
@@ -188,25 +188,25 @@ impl KeyMaterial {
         Ok(Self { kid: public.keycloak_kid(), kind, certificate: None })
     }
 
-    /// The key id, as Keycloak computes it.
+    /// Returns the key id, as Keycloak computes it.
     pub fn kid(&self) -> &str {
         &self.kid
     }
 
-    /// The X.509 certificate in DER, if there is one.
+    /// Returns the X.509 certificate in DER, if there is one.
     pub fn certificate(&self) -> Option<&[u8]> {
         self.certificate.as_deref()
     }
 
-    /// When the certificate ends, in Unix seconds; nothing without one that reads.
+    /// Returns the certificate's expiry time in Unix seconds; `None` without a valid certificate.
     pub fn certificate_end(&self) -> Option<i64> {
         der::end_of_certificate(self.certificate.as_deref()?).ok()
     }
 
-    /// The public numbers; nothing for a secret.
+    /// Returns the public key; `None` for a secret.
     ///
     /// # Errors
-    /// `KeyUnusable` when the library refuses the key.
+    /// `KeyUnusable` when the library rejects the key.
     pub fn public_key(&self) -> Result<Option<PublicKey>, Error> {
         match &self.kind {
             Kind::Rsa(pkcs1) => PublicKey::from_pkcs1(rsa_pair(pkcs1)?.public_key().as_ref()).map(Some),
@@ -220,7 +220,7 @@ impl KeyMaterial {
         }
     }
 
-    /// The public key in base64 DER, as the admin API's key list shows it; nothing for a secret.
+    /// Returns the public key in base64 DER, as the admin API's key list shows it; `None` for a secret.
     ///
     /// # Errors
     /// As [`KeyMaterial::public_key`].
@@ -228,7 +228,7 @@ impl KeyMaterial {
         Ok(self.public_key()?.map(|key| encoding::base64(&key.to_spki())))
     }
 
-    /// The bytes of an HMAC or AES secret; nothing for a key pair.
+    /// Returns the bytes of an HMAC or AES secret; `None` for a key pair.
     pub fn secret(&self) -> Option<&[u8]> {
         match &self.kind {
             Kind::Secret(secret) => Some(secret),
@@ -236,7 +236,7 @@ impl KeyMaterial {
         }
     }
 
-    /// The signature algorithm that follows from the kind of key alone; RSA and secrets have several.
+    /// Returns the signature algorithm that the key type implies; `None` for RSA keys and secrets, which have several.
     pub fn natural_algorithm(&self) -> Option<Algorithm> {
         match &self.kind {
             Kind::Ec { curve, agreement: false, .. } => Some(curve.algorithm()),
@@ -248,7 +248,7 @@ impl KeyMaterial {
     /// Parses the key for signing with `algorithm`.
     ///
     /// # Errors
-    /// `KeyUnusable` when the algorithm does not belong to this kind of key.
+    /// `KeyUnusable` when the algorithm does not match the key type.
     pub fn signing_key(&self, algorithm: Algorithm) -> Result<SigningKey, Error> {
         let (kid, certificate) = (Some(self.kid.clone()), self.certificate.clone());
         match &self.kind {
@@ -266,7 +266,7 @@ impl KeyMaterial {
         }
     }
 
-    /// The entry that an encryption key has in the published JWK Set (`use` is `enc`); `alg` is its JWE algorithm.
+    /// Returns an encryption key's entry in the published JWK Set (`use` is `enc`); `alg` is its JWE algorithm.
     ///
     /// # Errors
     /// As [`KeyMaterial::public_key`].

@@ -1,12 +1,11 @@
 //! Signing and verifying keys, parsed once and shared by cheap clones.
 //!
-//! [`KeyMaterial`] is what a realm stores (Keycloak's key components); it gives a [`SigningKey`], which gives
-//! a [`VerifyingKey`] and a [`Jwk`]. Keys of others come in as JWK, certificate or client secret and become
-//! `VerifyingKey`s. Everything sits on AWS-LC key objects held parsed: parsing an RSA key at every signature
-//! costs more than the signature.
+//! [`KeyMaterial`] is the form that a realm stores (Keycloak's key components). It yields a [`SigningKey`], which
+//! yields a [`VerifyingKey`] and a [`Jwk`]. Keys of other parties arrive as a JWK, certificate or client secret and
+//! become `VerifyingKey`s. All hold parsed AWS-LC key objects, because parsing an RSA key costs more than a signature.
 //!
-//! It refuses RSA below 2048 bits, curves that do not belong to the algorithm, and HMAC keys made from public
-//! keys. Private parts never show in `Debug`.
+//! RSA keys below 2048 bits, curves that do not match the algorithm, and HMAC keys made from public keys are rejected.
+//! `Debug` never prints private key material.
 
 mod algorithm;
 mod certificate;

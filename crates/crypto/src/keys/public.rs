@@ -1,4 +1,5 @@
-//! A public key as numbers: from JWK, certificate or `SubjectPublicKeyInfo`, to DER, key id and thumbprint.
+//! Parses public keys from a JWK, certificate or `SubjectPublicKeyInfo`, and computes their DER form, key id and
+//! thumbprint.
 
 use serde_json::{Map, Value};
 use x509_parser::{prelude::FromDer as _, public_key::RSAPublicKey, x509::SubjectPublicKeyInfo};
@@ -10,7 +11,7 @@ const RSA_OID: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01];
 const EC_OID: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01];
 const ED25519_OID: &[u8] = &[0x2b, 0x65, 0x70];
 
-/// The numbers of a public key.
+/// The parameters of a public key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PublicKey {
     /// RSA modulus and exponent, big-endian without leading zeros.
@@ -20,7 +21,7 @@ pub enum PublicKey {
         /// Exponent.
         e: Vec<u8>,
     },
-    /// A point on a NIST curve, coordinates in the curve's full length.
+    /// A point on a NIST curve, with coordinates padded to the curve's full length.
     Ec {
         /// The curve.
         curve: Curve,
@@ -40,7 +41,7 @@ impl PublicKey {
     /// Reads a `SubjectPublicKeyInfo` (RFC 5280 §4.1.2.7).
     ///
     /// # Errors
-    /// `KeyUnusable` for broken DER and for kinds other than RSA, P-256/384/521 and Ed25519.
+    /// `KeyUnusable` for invalid DER and for key types other than RSA, P-256/384/521 and Ed25519.
     pub fn from_spki(spki: &[u8]) -> Result<Self, Error> {
         let (_, info) = SubjectPublicKeyInfo::from_der(spki).map_err(|_| der::BROKEN)?;
         if info.subject_public_key.unused_bits != 0 {
@@ -59,7 +60,7 @@ impl PublicKey {
         }
     }
 
-    /// Reads the public key of an X.509 certificate in DER; neither its chain nor its dates are looked at.
+    /// Reads the public key of an X.509 certificate in DER, without checking its chain or validity period.
     ///
     /// # Errors
     /// As [`PublicKey::from_spki`].
@@ -67,10 +68,10 @@ impl PublicKey {
         Self::from_spki(der::certificate(certificate)?.public_key().raw)
     }
 
-    /// Reads the key members of a JWK (RFC 7518 §6, RFC 8037 §2).
+    /// Reads the key parameters of a JWK (RFC 7518 §6, RFC 8037 §2).
     ///
     /// # Errors
-    /// `KeyUnusable` for missing members and for kinds other than RSA, P-256/384/521 and Ed25519.
+    /// `KeyUnusable` for missing parameters and for key types other than RSA, P-256/384/521 and Ed25519.
     pub fn from_jwk(jwk: &Map<String, Value>) -> Result<Self, Error> {
         let text = |name: &str| jwk.get(name).and_then(Value::as_str);
         let number = |name: &str| {
@@ -113,10 +114,10 @@ impl PublicKey {
         Ok(Self::Ed25519 { x })
     }
 
-    /// Whether an RSA key is large enough to be safe and small enough to be cheap; other kinds have one size.
+    /// Whether an RSA key is large enough to be safe and small enough to be cheap. Other key types have a fixed size.
     ///
-    /// The library checks neither when it parses: a short key can be forged, and a key from outside with a huge
-    /// modulus or exponent makes every check of a signature slow.
+    /// The library checks neither when parsing. A short key allows forgery, and an external key with a huge modulus or
+    /// exponent makes every verification slow.
     pub(super) fn has_sound_size(&self) -> bool {
         match self {
             Self::Rsa { n, e } => {
@@ -127,7 +128,7 @@ impl PublicKey {
         }
     }
 
-    /// The `SubjectPublicKeyInfo` in DER, byte for byte what Java encodes.
+    /// Encodes the `SubjectPublicKeyInfo` in DER, byte for byte as Java does.
     pub fn to_spki(&self) -> Vec<u8> {
         let oid = |oid| der::element(der::OID, &[oid]);
         let (kind, bits) = match self {
@@ -140,7 +141,7 @@ impl PublicKey {
         der::element(der::SEQUENCE, &[&kind, &bits])
     }
 
-    /// The key in its own form: PKCS#1, uncompressed point, or Ed25519 bytes.
+    /// Returns the raw key: PKCS#1, an uncompressed point, or Ed25519 bytes.
     pub(crate) fn raw(&self) -> Vec<u8> {
         match self {
             Self::Rsa { n, e } => der::element(der::SEQUENCE, &[&der::unsigned(n), &der::unsigned(e)]),
@@ -149,15 +150,15 @@ impl PublicKey {
         }
     }
 
-    /// The key id that Keycloak gives: base64url of the SHA-256 of the `SubjectPublicKeyInfo`.
+    /// Returns the key id that Keycloak assigns: the base64url SHA-256 of the `SubjectPublicKeyInfo`.
     pub fn keycloak_kid(&self) -> String {
         digest::sha256_base64url(&self.to_spki())
     }
 
-    /// The JWK thumbprint (RFC 7638), for `cnf.jkt` (RFC 9449 §6.1).
+    /// Returns the JWK thumbprint (RFC 7638), for `cnf.jkt` (RFC 9449 §6.1).
     pub fn thumbprint(&self) -> String {
         let text = encoding::base64url;
-        // The members are base64url and fixed names: nothing in them needs escaping.
+        // The values are base64url or fixed names, so nothing needs escaping.
         let canonical = match self {
             Self::Rsa { n, e } => format!(r#"{{"e":"{}","kty":"RSA","n":"{}"}}"#, text(e), text(n)),
             Self::Ec { curve, x, y } => {
@@ -169,7 +170,7 @@ impl PublicKey {
     }
 }
 
-/// Big-endian bytes without leading zeros.
+/// Strips leading zeros from big-endian bytes.
 fn bare(number: &[u8]) -> Vec<u8> {
     number.iter().copied().skip_while(|byte| *byte == 0).collect()
 }

@@ -1,4 +1,4 @@
-//! A key that signs, parsed once.
+//! A signing key, parsed once.
 
 use std::fmt;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ enum Private {
 }
 
 impl SigningKey {
-    /// A shared secret for an HMAC algorithm.
+    /// Creates a key from a shared secret, for an HMAC algorithm.
     ///
     /// # Errors
     /// `KeyUnusable` for an empty secret and for asymmetric algorithms.
@@ -84,37 +84,37 @@ impl SigningKey {
         Ok(Self(Arc::new(Inner { kid, algorithm, private, certificate, verifying })))
     }
 
-    /// The key id that goes into token headers.
+    /// Returns the key id for token headers.
     pub fn kid(&self) -> &str {
         &self.0.kid
     }
 
-    /// The algorithm it signs with.
+    /// Returns the signature algorithm.
     pub fn algorithm(&self) -> Algorithm {
         self.0.algorithm
     }
 
-    /// The X.509 certificate in DER, if it has one.
+    /// Returns the X.509 certificate in DER, if there is one.
     pub fn certificate(&self) -> Option<&[u8]> {
         self.0.certificate.as_deref()
     }
 
-    /// The key that verifies what this one signs.
+    /// Returns the key that verifies this key's signatures.
     pub fn verifying_key(&self) -> &VerifyingKey {
         &self.0.verifying
     }
 
-    /// The entry in the published JWK Set; nothing for a shared secret.
+    /// Returns the key's entry in the published JWK Set; `None` for a shared secret.
     pub fn jwk(&self) -> Option<Jwk> {
         let public = self.0.verifying.public_key()?;
         let certificate = self.0.certificate.as_deref();
         Some(Jwk::render(public, &self.0.kid, Some(self.0.algorithm.as_str()), Some("sig"), certificate))
     }
 
-    /// The signature over `message`, in the form of RFC 7518 §3.
+    /// Signs `message` and returns the signature in the form of RFC 7518 §3.
     ///
     /// # Errors
-    /// `SigningFailed` when the library refuses.
+    /// `SigningFailed` when the library fails.
     pub fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
         match &self.0.private {
             Private::Rsa(pair) => {

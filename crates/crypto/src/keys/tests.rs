@@ -3,7 +3,7 @@ use serde_json::{Map, Value, json};
 use super::*;
 use crate::{Error, encoding, jose};
 
-/// Keys, JWKs and tokens that Keycloak 26.7.3 made.
+/// Returns keys, JWKs and tokens that Keycloak 26.7.3 generated.
 fn keycloak() -> Value {
     serde_json::from_str(include_str!("../../testdata/keycloak.json")).unwrap()
 }

@@ -11,10 +11,10 @@ use super::algorithm::Algorithm;
 use super::public::PublicKey;
 use crate::Error;
 
-/// A key that verifies: public, or a shared secret. Cloning shares it.
+/// A public key or shared secret that verifies signatures. Cloning shares it.
 ///
-/// It is bound to one algorithm when its source says so (`alg` of the JWK, the algorithm of the signing key),
-/// else to the algorithms of its kind.
+/// It is bound to one algorithm if its source specifies one (the JWK's `alg`, or the signing key's algorithm), and
+/// otherwise to the algorithms of its key type.
 #[derive(Clone)]
 pub struct VerifyingKey(Arc<Inner>);
 
@@ -29,16 +29,16 @@ enum Material {
     Hmac { key: Box<hmac::Key>, decoding: DecodingKey },
 }
 
-/// AWS-LC's objects, one per algorithm, made when first needed: the library ties them to one algorithm.
+/// AWS-LC's parsed keys, created on first use. There is one per algorithm, because the library binds each to one.
 #[derive(Default)]
 struct Parsed([OnceLock<Option<ParsedPublicKey>>; Algorithm::ASYMMETRIC.len()]);
 
 impl VerifyingKey {
-    /// A public key; `algorithm` binds it to one algorithm.
+    /// Creates a key from a public key; `algorithm` binds it to one algorithm.
     ///
     /// # Errors
-    /// `KeyUnusable` when the numbers are no key (not on the curve, RSA below 2048 bits) or when the
-    /// algorithm belongs to another kind of key.
+    /// `KeyUnusable` when the key is invalid (not on the curve, RSA below 2048 bits) or when the algorithm is for
+    /// another key type.
     pub fn public(key: PublicKey, kid: Option<String>, algorithm: Option<Algorithm>) -> Result<Self, Error> {
         let natural = algorithm.unwrap_or(match &key {
             PublicKey::Rsa { .. } => Algorithm::RS256,
@@ -52,7 +52,7 @@ impl VerifyingKey {
         Ok(Self(Arc::new(Inner { kid, algorithm, material: Material::Public { key, parsed } })))
     }
 
-    /// A shared secret for one HMAC algorithm, as in `client_secret_jwt`.
+    /// Creates a key from a shared secret for one HMAC algorithm, as in `client_secret_jwt`.
     ///
     /// # Errors
     /// `KeyUnusable` for an empty secret and for asymmetric algorithms.
@@ -68,11 +68,11 @@ impl VerifyingKey {
         Ok(Self(Arc::new(Inner { kid, algorithm: Some(algorithm), material })))
     }
 
-    /// Reads a public JWK (RFC 7517). `use` other than `sig`, symmetric keys and private parts are refused:
-    /// a JWK comes from outside, and a secret that was published is none.
+    /// Reads a public JWK (RFC 7517). Rejects a `use` other than `sig`, symmetric keys and private parameters: a JWK is
+    /// external input, and a published secret is not secret.
     ///
     /// # Errors
-    /// `KeyUnusable` says why; `AlgorithmUnknown` for an `alg` that is no signature algorithm here.
+    /// `KeyUnusable` with the reason; `AlgorithmUnknown` for an `alg` that is not a supported signature algorithm.
     pub fn from_jwk(jwk: &Map<String, Value>) -> Result<Self, Error> {
         let text = |name: &str| jwk.get(name).and_then(Value::as_str);
         if text("use").is_some_and(|purpose| purpose != "sig") {
@@ -88,7 +88,7 @@ impl VerifyingKey {
     /// Reads the public key of an X.509 certificate, bare base64 or PEM, as client attributes hold it.
     ///
     /// # Errors
-    /// `KeyUnusable` for texts that are no certificate and keys of unknown kinds.
+    /// `KeyUnusable` for an invalid certificate or an unsupported key type.
     pub fn from_certificate(text: &str, kid: Option<String>) -> Result<Self, Error> {
         Self::public(PublicKey::from_certificate(&crate::der::from_text(text)?)?, kid, None)
     }
@@ -96,22 +96,22 @@ impl VerifyingKey {
     /// Reads a public key, bare base64 or PEM of a `SubjectPublicKeyInfo`.
     ///
     /// # Errors
-    /// `KeyUnusable` for texts that are no public key and keys of unknown kinds.
+    /// `KeyUnusable` for an invalid public key or an unsupported key type.
     pub fn from_public_key(text: &str, kid: Option<String>) -> Result<Self, Error> {
         Self::public(PublicKey::from_spki(&crate::der::from_text(text)?)?, kid, None)
     }
 
-    /// The key id, when the source names one.
+    /// Returns the key id, if the source has one.
     pub fn kid(&self) -> Option<&str> {
         self.0.kid.as_deref()
     }
 
-    /// The one algorithm that this key is bound to, if it is.
+    /// Returns the single algorithm that this key is bound to, if any.
     pub fn algorithm(&self) -> Option<Algorithm> {
         self.0.algorithm
     }
 
-    /// The public numbers; nothing for a shared secret.
+    /// Returns the public key; `None` for a shared secret.
     pub fn public_key(&self) -> Option<&PublicKey> {
         match &self.0.material {
             Material::Public { key, .. } => Some(key),
@@ -121,7 +121,7 @@ impl VerifyingKey {
 
     /// Whether this key may verify signatures of `algorithm`.
     pub fn fits(&self, algorithm: Algorithm) -> bool {
-        // A public key never fits an HMAC: its bytes are known to everyone, so anyone could sign.
+        // Prevents algorithm confusion: a public key is known to everyone, so as an HMAC key it would let anyone sign.
         let kind = match &self.0.material {
             Material::Public { key: PublicKey::Rsa { .. }, .. } => algorithm.rsa_parameters().is_some(),
             Material::Public { key: PublicKey::Ec { curve, .. }, .. } => algorithm.curve() == Some(*curve),
@@ -143,7 +143,7 @@ impl VerifyingKey {
         }
     }
 
-    /// Whether `signature` over `message` is this key's.
+    /// Whether `signature` is a valid signature of `message` under this key.
     pub(crate) fn verifies(&self, algorithm: Algorithm, message: &[u8], signature: &[u8]) -> bool {
         if !self.fits(algorithm) {
             return false;

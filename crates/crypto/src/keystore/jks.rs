@@ -1,4 +1,4 @@
-//! The form of Java's own: its key protector and its digest, both of SHA-1.
+//! Encodes Java's JKS format, whose key protector and integrity digest both use SHA-1.
 
 use aws_lc_rs::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY};
 use zeroize::Zeroizing;
@@ -14,7 +14,7 @@ use crate::{
 
 const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 const VERSION: u32 = 2;
-/// Stands between the password and the file in its digest.
+/// The constant that the integrity digest hashes between the password and the file.
 const WHITENER: &[u8] = b"Mighty Aphrodite";
 /// The key protector, 1.3.6.1.4.1.42.2.17.1.1, with its `NULL`.
 const PROTECTOR: &[u8] = &[0x06, 10, 0x2b, 6, 1, 4, 1, 0x2a, 2, 0x11, 1, 1, 0x05, 0];
@@ -45,13 +45,13 @@ pub(super) fn written(store: &Keystore<'_>) -> Vec<u8> {
 }
 
 fn length(length: usize) -> [u8; 4] {
-    // Keys and certificates are kilobytes.
+    // Keys and certificates are only kilobytes long.
     u32::try_from(length).unwrap_or(u32::MAX).to_be_bytes()
 }
 
 fn entry(out: &mut Vec<u8>, kind: u32, alias: &str, now_ms: i64) {
     out.extend(kind.to_be_bytes());
-    // Java looks for aliases in lower case.
+    // Java looks up aliases in lower case.
     text(out, &alias.to_lowercase());
     out.extend(now_ms.to_be_bytes());
 }
@@ -77,7 +77,7 @@ fn sha1(parts: &[&[u8]]) -> [u8; 20] {
     digest
 }
 
-/// Salt, the key under a stream of digests, and a digest to know the right password by.
+/// Returns the salt, the key encrypted with a stream of digests, and a digest that verifies the password.
 fn protected(own: &OwnKey<'_>) -> Vec<u8> {
     let (password, key): (_, Zeroizing<Vec<u8>>) = (utf16(own.password.expose()), pkcs8(own.pkcs1));
     let salt: [u8; 20] = random::bytes();

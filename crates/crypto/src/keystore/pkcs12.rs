@@ -1,4 +1,5 @@
-//! PKCS#12 (RFC 7292): the key under PBES2 with AES-256, certificates in clear, all of it under an HMAC.
+//! Encodes PKCS#12 (RFC 7292): the key encrypted with PBES2 and AES-256, certificates in clear text, and an HMAC over
+//! everything.
 
 use std::num::NonZeroU32;
 
@@ -18,7 +19,7 @@ use crate::{
     digest, random,
 };
 
-/// Rounds of PBKDF2 and of the HMAC's key, as Java's own tools have them.
+/// The iteration count of PBKDF2 and of the HMAC key derivation, the same as in Java's tools.
 const ROUNDS: u32 = 10_000;
 const ROUNDS_DER: &[u8] = &[0x02, 2, 0x27, 0x10];
 const NULL: &[u8] = &[0x05, 0];
@@ -29,7 +30,7 @@ const CERTIFICATE_BAG: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 12, 10, 
 const X509: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 22, 1];
 const FRIENDLY_NAME: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 20];
 const LOCAL_KEY_ID: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 21];
-/// Java trusts a certificate that says for what: here for anything.
+/// The attribute that Java requires to trust a certificate. It lists the trusted usages, here any usage.
 const TRUSTED_USAGE: &[u8] = &[0x60, 0x86, 0x48, 1, 0x86, 0xf9, 0x66, 0xad, 0xca, 0x7b, 1, 1];
 const ANY_USAGE: &[u8] = &[0x55, 0x1d, 0x25, 0];
 const PBES2: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 5, 13];
@@ -60,7 +61,7 @@ pub(super) fn written(store: &Keystore<'_>) -> Result<Vec<u8>, Error> {
     Ok(element(SEQUENCE, &[&element(INTEGER, &[&[3]]), &data(&safe), &mac]))
 }
 
-/// `ContentInfo` of plain data.
+/// Encodes a `ContentInfo` of plain data.
 fn data(content: &[u8]) -> Vec<u8> {
     element(SEQUENCE, &[&element(OID, &[DATA]), &element(OUTER, &[&element(OCTET_STRING, &[content])])])
 }
@@ -78,7 +79,7 @@ fn certificate(der: &[u8]) -> Vec<u8> {
     element(SEQUENCE, &[&element(OID, &[X509]), &element(OUTER, &[&element(OCTET_STRING, &[der])])])
 }
 
-/// `EncryptedPrivateKeyInfo` under PBES2 (RFC 8018 section 6.2).
+/// Encodes an `EncryptedPrivateKeyInfo` with PBES2 (RFC 8018 section 6.2).
 fn shrouded(own: &OwnKey<'_>) -> Result<Vec<u8>, Error> {
     const FAILED: Error = Error::KeyUnusable("the key cannot be encrypted");
     let salt: [u8; 16] = random::bytes();
@@ -99,7 +100,7 @@ fn shrouded(own: &OwnKey<'_>) -> Result<Vec<u8>, Error> {
     Ok(element(SEQUENCE, &[&how, &element(OCTET_STRING, &[&text])]))
 }
 
-/// The HMAC's key (RFC 7292 appendix B.2): one block of SHA-256 is as long as it.
+/// Derives the HMAC key (RFC 7292 appendix B.2). One SHA-256 output is exactly the key's length.
 fn mac_key(password: &str, salt: &[u8]) -> Zeroizing<[u8; 32]> {
     const BLOCK: usize = 64;
     const FOR_MAC: u8 = 3;

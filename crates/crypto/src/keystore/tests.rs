@@ -1,4 +1,4 @@
-//! What other programs read: OpenSSL and Java's `keytool`, where they are installed.
+//! Checks that OpenSSL and Java's `keytool`, if installed, can read the keystores.
 
 #![expect(clippy::disallowed_methods, reason = "tests may block their threads")]
 
@@ -48,7 +48,7 @@ fn other_programs_read_what_is_written() {
             assert!(said.contains("PrivateKeyEntry") && said.contains("trustedCertEntry"), "{kind}: {said}");
         }
     }
-    // A key is read with its password alone.
+    // A key can be read only with its own password.
     let request = |password| {
         let asked = ["-certreq", "-alias", "shop", "-keystore", &jks, "-storetype", "JKS", "-storepass"];
         run("keytool", &[&asked[..], &["store password", "-keypass", password]].concat())

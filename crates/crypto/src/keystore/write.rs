@@ -1,4 +1,4 @@
-//! What both kinds of keystore write alike.
+//! Encoding helpers that both keystore formats share.
 
 use zeroize::Zeroizing;
 
@@ -12,13 +12,13 @@ pub(super) const OUTER: u8 = 0xa0;
 /// `rsaEncryption` with its `NULL`.
 const RSA: &[u8] = &[0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1, 1, 0x05, 0];
 
-/// An RSA key in PKCS#1 as PKCS#8 (RFC 5958).
+/// Wraps a PKCS#1 RSA key as PKCS#8 (RFC 5958).
 pub(super) fn pkcs8(pkcs1: &[u8]) -> Zeroizing<Vec<u8>> {
     let key = Zeroizing::new(element(OCTET_STRING, &[pkcs1]));
     Zeroizing::new(element(SEQUENCE, &[&element(INTEGER, &[&[0]]), &element(SEQUENCE, &[RSA]), &key]))
 }
 
-/// Text as big-endian UTF-16.
+/// Encodes a string as big-endian UTF-16.
 pub(super) fn utf16(text: &str) -> Zeroizing<Vec<u8>> {
     Zeroizing::new(text.encode_utf16().flat_map(u16::to_be_bytes).collect())
 }

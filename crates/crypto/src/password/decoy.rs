@@ -1,15 +1,15 @@
-//! Hashes for user names that do not exist.
+//! Decoy hashes for unknown usernames.
 
 use super::hash::Hash;
 use super::parameters::HashParameters;
 use crate::digest;
 
-/// The hash to check a password against when `name` has none: its kind and cost are drawn from `kinds` by a
-/// keyed hash of the name, its value matches no password.
+/// Returns the hash to verify a password against when `name` has none. Its parameters are chosen from `kinds` by a
+/// keyed hash of the name, and it matches no password.
 ///
-/// Give the kinds that the realm's stored hashes have, each as often as it occurs. One name always draws the
-/// same kind, as a real user would: a fixed decoy would stand out in a realm of mixed hashes, and a random
-/// one would by changing. Without `kinds` the default kind is taken.
+/// Pass the parameters of the realm's stored hashes, each as often as it occurs. A name always gets the same
+/// parameters, as a real user would. Timing would reveal a fixed decoy in a realm with mixed hashes, and a random one
+/// by its variation. If `kinds` is empty, the default parameters are used.
 pub fn decoy(seed_key: &[u8], name: &str, kinds: &[HashParameters]) -> Hash {
     let drawn = digest::hmac_sha256(seed_key, name.as_bytes());
     let mut number = [0; 8];

@@ -1,4 +1,4 @@
-//! From a password to the value of its hash.
+//! Derives the hash value of a password.
 
 use std::fmt;
 
@@ -11,12 +11,12 @@ use zeroize::Zeroizing;
 use super::parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest};
 use crate::Error;
 
-/// Memory blocks above this many KiB are given back after use.
+/// Memory above this many KiB is freed after use.
 const KEPT_KIB: usize = 64 * 1024;
 
-/// Working memory of Argon2, kept between hashes of one thread: fresh pages would cost a fifth more.
+/// Argon2's working memory, reused between the hashes of one thread. Fresh pages would make a hash a fifth slower.
 ///
-/// The usual kind of hash does without: libsodium asks the allocator, which keeps pages for some seconds too.
+/// The default hash does not use it: libsodium calls the allocator, which also retains pages for a few seconds.
 #[derive(Default)]
 pub struct Memory(Vec<Block>);
 
@@ -28,23 +28,23 @@ impl Memory {
         &mut self.0[..count]
     }
 
-    /// Overwrites what the last password left, and gives back what is more than usual.
+    /// Overwrites the data of the last password, and frees memory above the retained size.
     pub fn wipe(&mut self) {
         self.0.truncate(KEPT_KIB);
         self.0.shrink_to(KEPT_KIB);
         self.0.fill(Block::default());
     }
 
-    /// Frees it, wiped before.
+    /// Frees the memory, which must have been wiped.
     pub fn give_back(&mut self) {
         self.0 = Vec::new();
     }
 }
 
-/// Fills `value` with what `password` comes to. Blocks for as long as the parameters ask.
+/// Fills `value` with the hash of `password`. Blocks for as long as the parameters require.
 ///
 /// # Errors
-/// `HashMalformed` for parameters that Argon2 does not have.
+/// `HashMalformed` for parameters that Argon2 does not support.
 pub(super) fn derive(
     parameters: &HashParameters,
     password: &[u8],
@@ -74,8 +74,8 @@ pub(super) fn derive(
     Ok(())
 }
 
-/// Argon2id 1.3 with one lane and a salt of 16 bytes, which is what Keycloak makes, as libsodium computes it: in two thirds
-/// of the time. `false` where it does not, which is for another kind, or without memory.
+/// Computes Keycloak's default (Argon2id 1.3, one lane, 16-byte salt) with libsodium, which takes two thirds of the
+/// time. Returns `false` for other parameters or if allocation fails.
 fn usual_argon2(parameters: &HashParameters, password: &[u8], salt: &[u8], value: &mut [u8]) -> bool {
     let HashParameters::Argon2 {
         variant: Argon2Variant::Id,

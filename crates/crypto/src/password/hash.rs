@@ -52,7 +52,7 @@ struct SecretData {
 }
 
 impl Hash {
-    /// Hashes a new password with a random 16-byte salt. Blocks for as long as the parameters ask.
+    /// Hashes a new password with a random 16-byte salt. Blocks for as long as the parameters require.
     ///
     /// # Errors
     /// As [`HashParameters::check`].
@@ -62,7 +62,7 @@ impl Hash {
         Ok(hash)
     }
 
-    /// Whether `password` is the one. Blocks for as long as the parameters ask.
+    /// Whether `password` matches this hash. Blocks for as long as the parameters require.
     ///
     /// # Errors
     /// As [`HashParameters::check`].
@@ -73,7 +73,7 @@ impl Hash {
     /// Reads Keycloak's `credentialData` and `secretData`.
     ///
     /// # Errors
-    /// `HashMalformed` names the member; `HashAlgorithmUnknown`; `HashTooCostly` names the cap.
+    /// `HashMalformed` with the field's name; `HashAlgorithmUnknown`; `HashTooCostly` with the limit.
     pub fn from_keycloak(credential_data: &str, secret_data: &str) -> Result<Self, Error> {
         let credential: CredentialData =
             serde_json::from_str(credential_data).map_err(|_| Error::HashMalformed("credentialData"))?;
@@ -94,38 +94,39 @@ impl Hash {
         Ok(Self { parameters, salt, value: Zeroizing::new(value) })
     }
 
-    /// Keycloak's `credentialData`.
+    /// Returns Keycloak's `credentialData`.
     ///
     /// # Panics
-    /// Never: plain members always serialise.
+    /// Never: plain fields always serialize.
     pub fn credential_data(&self) -> String {
-        serde_json::to_string(&CredentialData::of(&self.parameters)).expect("plain members always serialise")
+        serde_json::to_string(&CredentialData::of(&self.parameters)).expect("plain fields always serialize")
     }
 
-    /// Keycloak's `secretData`.
+    /// Returns Keycloak's `secretData`.
     ///
     /// # Panics
-    /// Never: plain members always serialise.
+    /// Never: plain fields always serialize.
     pub fn secret_data(&self) -> String {
         let data = SecretData {
             value: Zeroizing::new(encoding::base64(&self.value)),
             salt: encoding::base64(&self.salt),
             additional_parameters: serde_json::Map::new(),
         };
-        serde_json::to_string(&data).expect("plain members always serialise")
+        serde_json::to_string(&data).expect("plain fields always serialize")
     }
 
-    /// Kind and cost.
+    /// Returns the algorithm and cost.
     pub fn parameters(&self) -> &HashParameters {
         &self.parameters
     }
 
-    /// Whether the realm's policy asks for another kind or cost: then hash anew at the next login.
+    /// Whether the realm's policy requires another algorithm or cost, so that the next login should rehash the
+    /// password.
     pub fn needs_rehash(&self, policy: &HashParameters) -> bool {
         self.parameters != *policy
     }
 
-    /// A hash that has its salt and not yet its value.
+    /// Creates a hash with a random salt and no value yet.
     pub(super) fn salted(parameters: HashParameters) -> Self {
         let mut salt = vec![0; parameters.salt_length()];
         random::fill(&mut salt);
@@ -141,11 +142,11 @@ impl Hash {
     }
 
     pub(super) fn is_value(&self, derived: &[u8]) -> bool {
-        // An empty value would match an empty derivation: a hash without one matches nothing.
+        // An empty value would equal an empty derivation, so it must match nothing.
         !self.value.is_empty() && digest::constant_time_eq(derived, &self.value)
     }
 
-    /// The value that `password` has under this hash's parameters and salt.
+    /// Derives the value of `password` with this hash's parameters and salt.
     pub(super) fn derive(&self, password: &Secret, memory: &mut Memory) -> Result<Zeroizing<Vec<u8>>, Error> {
         self.parameters.check()?;
         let mut value = Zeroizing::new(vec![0; self.parameters.hash_length()]);

@@ -1,4 +1,4 @@
-//! The threads that hash passwords.
+//! The thread pool that hashes passwords.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -18,28 +18,28 @@ use super::queue::Queue;
 use crate::Error;
 use crate::secret::Secret;
 
-/// How long a newcomer may have to wait.
+/// The longest time that a new job may have to wait.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
-/// After so long, that.
+/// An idle time and the action to take after it.
 type Chore = (Duration, fn(&mut Memory));
 
-/// What a thread does with its memory when it has had nothing to hash for so long.
+/// The actions that a thread applies to its memory after being idle.
 ///
-/// What a password left there may stand a moment: on a busy node the next one overwrites it before that, and wiping between
-/// any two would be work for nothing. Later the memory is given back, which makes the next hash take a fifth longer.
+/// Data derived from a password may remain briefly: on a busy node the next hash overwrites it first, and wiping
+/// between hashes would be wasted work. Later the memory is freed, which makes the next hash a fifth slower.
 const CHORES: [Chore; 2] =
     [(Duration::from_millis(100), Memory::wipe), (Duration::from_secs(10), Memory::give_back)];
 
-/// Hashes passwords on threads of its own, as many as there are cores to use. Cloning shares them; the last
-/// clone's drop ends them.
+/// Hashes passwords on dedicated threads, one per available core. Clones share the threads, which stop when the last
+/// clone is dropped.
 ///
-/// At most two seconds of work wait, taken from each client address in turn. More is turned away with
-/// [`Error::Busy`], from the address that has most waiting: late answers help nobody, and one address must
-/// not shut the others out. Work whose caller has gone away is skipped.
+/// At most two seconds of work are queued, served round-robin by client IP address. Excess work is rejected with
+/// [`Error::Busy`], starting with the client that has the most queued: late responses are useless, and one client must
+/// not starve the others. Work whose caller has cancelled is skipped.
 ///
-/// Hashes far above the usual cost wait apart, and leave one of several threads to the others: one realm's imported
-/// hash must not stop the logins of all.
+/// Hashes far above the default cost have their own queue and, if there are several threads, leave one free: one
+/// realm's imported hash must not block all logins.
 #[derive(Clone)]
 pub struct Hasher(Arc<Handle>);
 
@@ -54,14 +54,14 @@ struct Shared {
 struct State {
     queue: Queue<Job>,
     costly: Queue<Job>,
-    /// Threads that are at a job from `costly`.
+    /// The number of threads that are running a job from `costly`.
     at_costly: u32,
     costs: Costs,
     stopped: bool,
 }
 
 struct Job {
-    /// What to derive with: parameters and salt.
+    /// The parameters and salt to derive with.
     hash: Hash,
     password: Secret,
     reply: oneshot::Sender<Result<Zeroizing<Vec<u8>>, Error>>,
@@ -71,7 +71,7 @@ impl Hasher {
     /// Starts one thread per available core.
     ///
     /// # Errors
-    /// `HasherStopped` when the operating system gives no thread.
+    /// `HasherStopped` when a thread cannot be spawned.
     pub fn start() -> Result<Self, Error> {
         Self::with_threads(thread::available_parallelism().map_or(1, std::num::NonZero::get))
     }
@@ -79,12 +79,12 @@ impl Hasher {
     /// Starts `threads` threads, at least one.
     ///
     /// # Errors
-    /// `HasherStopped` when the operating system gives no thread.
+    /// `HasherStopped` when a thread cannot be spawned.
     pub fn with_threads(threads: usize) -> Result<Self, Error> {
         let threads = u32::try_from(threads.clamp(1, 256)).unwrap_or(1);
         let state = State::new(threads);
         let shared = Arc::new(Shared { threads, state: Mutex::new(state), arrived: Condvar::new() });
-        // The handle comes first: when a thread cannot be started, its drop ends those that were.
+        // Create the handle first: if a thread cannot be spawned, dropping it stops those already started.
         let hasher = Self(Arc::new(Handle(Arc::clone(&shared))));
         for _ in 0..threads {
             let shared = Arc::clone(&shared);
@@ -97,10 +97,10 @@ impl Hasher {
         Ok(hasher)
     }
 
-    /// Whether `password` is the one of `hash`; `client` is the address (or whatever stands for it) that asks.
+    /// Whether `password` matches `hash`. `client` is the caller's IP address, or another key for fair queueing.
     ///
     /// # Errors
-    /// `Busy` when too much is waiting; the errors of [`HashParameters::check`]; `HasherStopped`.
+    /// `Busy` when the queue is full; the errors of [`HashParameters::check`]; `HasherStopped`.
     pub async fn verify(&self, client: &str, hash: &Hash, password: Secret) -> Result<bool, Error> {
         let derived = self.derive(client, hash.clone(), password).await?;
         Ok(hash.is_value(&derived))
@@ -121,7 +121,7 @@ impl Hasher {
         Ok(hash.with_value(value))
     }
 
-    /// The work of usual cost that waits, as time until its end when all threads share it.
+    /// Returns the estimated time for all threads to finish the queued work of normal cost.
     pub fn waiting(&self) -> Duration {
         let shared = &self.0.0;
         shared.lock().queue.waiting() / shared.threads
@@ -146,7 +146,8 @@ impl State {
         }
     }
 
-    /// The next job. Neither kind starves: costly ones have one thread, and more only while nothing else waits.
+    /// Takes the next job. Neither queue starves: costly jobs get one thread, and more only while nothing else is
+    /// queued.
     fn pop(&mut self, threads: u32) -> Option<Job> {
         let is_their_turn = self.at_costly == 0 || self.queue.waiting().is_zero();
         if is_their_turn
@@ -161,13 +162,13 @@ impl State {
 }
 
 impl Shared {
-    /// A single thread cannot be kept free, so there all take turns.
+    /// Whether a job goes to the costly queue. A single thread cannot be kept free, so then all jobs share one queue.
     fn waits_apart(&self, job: &Job) -> bool {
         self.threads > 1 && job.hash.parameters().is_costly()
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // The state is whole between any two statements under the lock.
+        // The state is consistent between any two statements under the lock, so poisoning can be ignored.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -182,14 +183,14 @@ impl Shared {
             queue.push(client, job, cost)
         };
         for job in turned_away {
-            // A caller that has gone away needs no answer.
+            // The send fails only if the caller has cancelled.
             let _ = job.reply.send(Err(Error::Busy));
         }
         self.arrived.notify_one();
         Ok(())
     }
 
-    /// The life of one thread.
+    /// Runs the loop of one worker thread.
     fn work(&self) {
         let mut memory = Memory::default();
         while let Some(job) = self.next(&mut memory) {
@@ -206,14 +207,14 @@ impl Shared {
             return;
         }
         let started = Instant::now();
-        // A panic in one hash must not cost the pool a thread; the dropped reply tells the caller.
+        // A panic in one hash must not cost the pool a thread; the caller sees the dropped reply channel.
         let derived = catch_unwind(AssertUnwindSafe(|| job.hash.derive(&job.password, memory)));
         let Ok(derived) = derived else { return };
         self.lock().costs.learn(job.hash.parameters(), started.elapsed());
         let _ = job.reply.send(derived);
     }
 
-    /// Waits for work, and sees to the memory meanwhile; `None` when the pool ends.
+    /// Waits for a job and runs the idle actions meanwhile. Returns `None` when the pool stops.
     fn next(&self, memory: &mut Memory) -> Option<Job> {
         let idle_since = Instant::now();
         let mut chores = CHORES.iter().peekable();
@@ -258,7 +259,7 @@ impl fmt::Debug for Hasher {
     }
 }
 
-/// Nanoseconds that one unit of work takes, learnt per kind of hash.
+/// The measured nanoseconds per unit of work, for each hash algorithm.
 #[derive(Default)]
 struct Costs(HashMap<(Discriminant<HashParameters>, Option<Pbkdf2Digest>), f64>);
 
@@ -272,7 +273,7 @@ impl Costs {
     }
 
     fn estimate(&self, parameters: &HashParameters) -> Duration {
-        // Before the first measurement: what a core of 2026 takes for each of them, give or take a half.
+        // The estimate before the first measurement: within 50% for every algorithm on a core of 2026.
         const USUAL_NANOS: f64 = 300.0;
         let nanos = self.0.get(&Self::kind(parameters)).copied().unwrap_or(USUAL_NANOS);
         Duration::from_nanos(1).mul_f64((nanos * as_float(parameters.work())).max(1.0))

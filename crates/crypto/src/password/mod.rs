@@ -1,11 +1,11 @@
 //! Password hashes: Argon2 and PBKDF2 in Keycloak's credential form, and the threads that compute them.
 //!
-//! [`Hash`](struct@Hash) is one stored hash, [`HashParameters`] its kind and cost. Servers check passwords through
-//! [`Hasher`], which keeps the work off the async threads, bounded and fair. [`decoy`] gives the hash against
-//! which an unknown user's password is checked, so that the time does not tell who exists.
+//! [`Hash`](struct@Hash) is one stored hash, and [`HashParameters`] is its algorithm and cost. Servers verify passwords
+//! through [`Hasher`], which keeps the work off the async threads in a bounded, fair queue. [`decoy`] returns the hash
+//! to verify an unknown user's password against, so that timing does not allow user enumeration.
 //!
-//! Passwords are hashed as their raw UTF-8 bytes, unnormalised, as Keycloak does. Hashes that cost more than
-//! the caps in [`limits`] are refused: a stored hash is data that an administrator may have imported.
+//! Passwords are hashed as raw UTF-8 bytes without normalization, as in Keycloak. Hashes that exceed [`limits`] are
+//! rejected, because an administrator can import arbitrary hashes.
 
 mod decoy;
 mod derive;

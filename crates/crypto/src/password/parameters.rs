@@ -1,8 +1,8 @@
-//! Kinds and costs of password hashes, under Keycloak's names.
+//! Algorithms and costs of password hashes, with Keycloak's names.
 
 use crate::Error;
 
-/// What a stored hash may cost at most.
+/// The maximum cost of a stored hash.
 pub mod limits {
     /// Argon2 memory in KiB: 256 MiB.
     pub const ARGON2_MEMORY_KIB: u32 = 256 * 1024;
@@ -12,16 +12,16 @@ pub mod limits {
     pub const ARGON2_PARALLELISM: u32 = 4;
     /// PBKDF2 rounds.
     pub const PBKDF2_ITERATIONS: u32 = 5_000_000;
-    /// Bytes of a hash; each block of PBKDF2 costs all rounds again.
+    /// Hash length in bytes. Each additional PBKDF2 block repeats all rounds.
     pub const HASH_BYTES: usize = 64;
-    /// Bytes of a salt.
+    /// Salt length in bytes.
     pub const SALT_BYTES: usize = 1_024;
 }
 
-/// Bytes of the salts that Keycloak makes, and this server.
+/// The length in bytes of the salts that Keycloak and Keyraft generate.
 pub(super) const SALT_BYTES: usize = 16;
 
-/// Which Argon2.
+/// The Argon2 variant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 #[expect(missing_docs, reason = "the names are those of RFC 9106")]
 pub enum Argon2Variant {
@@ -31,7 +31,7 @@ pub enum Argon2Variant {
     D,
 }
 
-/// Which version of Argon2.
+/// The Argon2 version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Argon2Version {
     /// 1.0, before RFC 9106.
@@ -43,21 +43,21 @@ pub enum Argon2Version {
 
 /// The digest inside PBKDF2.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[expect(missing_docs, reason = "the names say it")]
+#[expect(missing_docs, reason = "the names are self-explanatory")]
 pub enum Pbkdf2Digest {
     Sha1,
     Sha256,
     Sha512,
 }
 
-/// Kind and cost of a hash.
+/// The algorithm and cost of a hash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum HashParameters {
     /// Argon2 (RFC 9106).
     Argon2 {
-        /// Which Argon2.
+        /// The Argon2 variant.
         variant: Argon2Variant,
-        /// Which version.
+        /// The Argon2 version.
         version: Argon2Version,
         /// Memory in KiB.
         memory_kib: u32,
@@ -65,9 +65,9 @@ pub enum HashParameters {
         iterations: u32,
         /// Lanes; they are computed one after the other.
         parallelism: u32,
-        /// Bytes of the hash.
+        /// Hash length in bytes.
         hash_length: usize,
-        /// Bytes of the salt: how long a hash takes depends on whether they are the usual 16.
+        /// Salt length in bytes. The hashing time depends on whether it is the default of 16.
         salt_length: usize,
     },
     /// PBKDF2 (RFC 8018 §5.2).
@@ -76,7 +76,7 @@ pub enum HashParameters {
         digest: Pbkdf2Digest,
         /// Rounds.
         iterations: u32,
-        /// Bytes of the hash.
+        /// Hash length in bytes.
         hash_length: usize,
     },
 }
@@ -97,8 +97,8 @@ impl Default for HashParameters {
 }
 
 impl HashParameters {
-    /// What a realm's password policy asks for: `hashAlgorithm` and `hashIterations`, each absent or −1 for the
-    /// default. An algorithm that is not known counts as the default one, as in Keycloak.
+    /// Returns the parameters for a password policy's `hashAlgorithm` and `hashIterations`. Absent or −1 means the
+    /// default. An unknown algorithm also means the default, as in Keycloak.
     ///
     /// # Errors
     /// `HashTooCostly` for iterations above the caps.
@@ -117,7 +117,7 @@ impl HashParameters {
         Ok(parameters)
     }
 
-    /// PBKDF2 with Keycloak's default rounds and length.
+    /// Returns PBKDF2 with Keycloak's default rounds and length.
     pub fn pbkdf2(digest: Pbkdf2Digest) -> Self {
         let (iterations, hash_length) = match digest {
             Pbkdf2Digest::Sha1 => (1_300_000, 64),
@@ -127,7 +127,7 @@ impl HashParameters {
         Self::Pbkdf2 { digest, iterations, hash_length }
     }
 
-    /// Keycloak's name of the algorithm.
+    /// Returns Keycloak's name of the algorithm.
     pub fn algorithm(&self) -> &'static str {
         match self {
             Self::Argon2 { .. } => "argon2",
@@ -137,21 +137,21 @@ impl HashParameters {
         }
     }
 
-    /// Passes or rounds: Keycloak's `hashIterations`.
+    /// Returns the passes or rounds: Keycloak's `hashIterations`.
     pub fn iterations(&self) -> u32 {
         match self {
             Self::Argon2 { iterations, .. } | Self::Pbkdf2 { iterations, .. } => *iterations,
         }
     }
 
-    /// Bytes of the hash.
+    /// Returns the hash length in bytes.
     pub fn hash_length(&self) -> usize {
         match self {
             Self::Argon2 { hash_length, .. } | Self::Pbkdf2 { hash_length, .. } => *hash_length,
         }
     }
 
-    /// Bytes of the salt of a new hash.
+    /// Returns the salt length of a new hash, in bytes.
     pub(super) fn salt_length(&self) -> usize {
         match self {
             Self::Argon2 { salt_length, .. } => *salt_length,
@@ -159,7 +159,7 @@ impl HashParameters {
         }
     }
 
-    /// Whether the parameters are within the caps and make sense to the algorithm.
+    /// Checks that the parameters are within the limits and valid for the algorithm.
     ///
     /// # Errors
     /// `HashTooCostly` names the cap; `HashMalformed` names the parameter.
@@ -179,7 +179,7 @@ impl HashParameters {
             }
             Self::Pbkdf2 { iterations, hash_length, .. } => {
                 within("PBKDF2 iterations", iterations.into(), limits::PBKDF2_ITERATIONS.into())?;
-                // A short hash is a weak one: the empty hash would equal every password's.
+                // A short hash is weak, and an empty one would match every password.
                 if hash_length < 16 {
                     return Err(Error::HashMalformed("value"));
                 }
@@ -188,7 +188,7 @@ impl HashParameters {
         Ok(())
     }
 
-    /// Whether it is far above Keycloak's default of its kind; that of Argon2 is much the quickest.
+    /// Whether the cost is far above Keycloak's default for the algorithm. Argon2's default is by far the fastest.
     pub(super) fn is_costly(&self) -> bool {
         match *self {
             Self::Argon2 { .. } => self.work() > 16 * Self::default().work(),
@@ -196,7 +196,8 @@ impl HashParameters {
         }
     }
 
-    /// Work in units of one KiB-pass or one round of one block, which cost about the same for one kind.
+    /// Returns the work in units of one pass over one KiB, or one round of one block. Units cost about the same within
+    /// one algorithm.
     pub(super) fn work(&self) -> u64 {
         match *self {
             Self::Argon2 { memory_kib, iterations, .. } => u64::from(memory_kib) * u64::from(iterations),

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
-/// Waiting jobs, at most `limit` of estimated work, taken from each client in turn.
+/// A queue of at most `limit` of estimated work, served round-robin by client.
 pub(super) struct Queue<J> {
     limit: Duration,
     waiting: Duration,
@@ -24,15 +24,15 @@ impl<J> Queue<J> {
         Self { limit, waiting: Duration::ZERO, turns: VecDeque::new(), clients: HashMap::new() }
     }
 
-    /// The estimated work of all jobs that wait.
+    /// Returns the estimated work of all queued jobs.
     pub(super) fn waiting(&self) -> Duration {
         self.waiting
     }
 
-    /// Lets `job` wait; gives back the jobs that there is no room for, `job` itself or others.
+    /// Enqueues `job` and returns the jobs that were rejected for lack of capacity: `job` itself or others.
     ///
-    /// When the queue is full, a client that has less waiting than another takes the place of that other's
-    /// latest jobs: one address must not keep everyone else from signing in. An empty queue takes any job.
+    /// When the queue is full, a client with less queued work evicts the newest jobs of a client with more, so that one
+    /// IP address cannot keep everyone else from signing in. An empty queue accepts any job.
     pub(super) fn push(&mut self, client: &str, job: J, cost: Duration) -> Vec<J> {
         let mut turned_away = Vec::new();
         let own = self.clients.get(client).map_or(Duration::ZERO, |client| client.waiting) + cost;
@@ -55,18 +55,18 @@ impl<J> Queue<J> {
         turned_away
     }
 
-    /// The next job: the oldest of the client whose turn it is.
+    /// Takes the oldest job of the next client in turn.
     pub(super) fn pop(&mut self) -> Option<J> {
         let client = self.turns.front()?.clone();
         let job = self.take(&client, VecDeque::pop_front);
-        // Whoever still waits goes to the end of the line.
+        // A client with more jobs moves to the back.
         if self.clients.contains_key(&client) {
             self.turns.rotate_left(1);
         }
         job
     }
 
-    /// Takes a job of one client from one end of its line.
+    /// Takes a job from one end of a client's queue.
     fn take(&mut self, name: &str, end: fn(&mut Jobs<J>) -> Option<(J, Duration)>) -> Option<J> {
         let client = self.clients.get_mut(name)?;
         let taken = end(&mut client.jobs);

@@ -1,7 +1,7 @@
 use super::*;
 use crate::{Error, Secret};
 
-/// Hashes that Keycloak 26.7.3 made of [`PASSWORD`]: `credentialData`, `secretData`.
+/// Hashes of [`PASSWORD`] that Keycloak 26.7.3 generated: `credentialData`, `secretData`.
 const OF_KEYCLOAK: [(&str, &str); 5] = [
     (
         r#"{"hashIterations":5,"algorithm":"argon2","additionalParameters":{"hashLength":["32"],"memory":["7168"],"type":["id"],"version":["1.3"],"parallelism":["1"]}}"#,
@@ -26,7 +26,7 @@ const OF_KEYCLOAK: [(&str, &str); 5] = [
 ];
 const PASSWORD: &str = "pässwörd-漢字-😀";
 
-/// As little work as the algorithm allows.
+/// The cheapest parameters that the algorithm allows.
 const QUICK: HashParameters = HashParameters::Argon2 {
     variant: Argon2Variant::Id,
     version: Argon2Version::V13,
@@ -171,7 +171,8 @@ fn a_decoy_is_the_same_for_one_name_and_of_every_kind_over_many() {
 
 #[test]
 fn a_hash_with_an_unusual_salt_is_made_anew_and_has_decoys_like_it() {
-    // The reference implementation's test.c, as above: such a salt takes another implementation, and another time.
+    // From the reference implementation's test.c, as above. Such a salt uses the other implementation, with different
+    // timing.
     let value = "9dfeb910e80bad0311fee20f9c0e2b12c17987b4cac90c2ef54d5b3021c68bfe";
     let secret = format!(
         r#"{{"value":"{}","salt":"{}"}}"#,
@@ -222,7 +223,7 @@ async fn the_hasher_turns_away_what_would_wait_too_long() {
     let busy = {
         let mut busy = 0;
         for asked in crowd {
-            // Most are turned away at once; the few that wait need not be waited for.
+            // Most jobs are rejected immediately; there is no need to wait for the few that are queued.
             if asked.is_finished() {
                 busy += usize::from(matches!(asked.await.unwrap(), Err(Error::Busy)));
             } else {

@@ -1,4 +1,4 @@
-//! Rewrites a `kc.sh` command line into one that the parser takes.
+//! Rewrites a `kc.sh` command line into one that the parser accepts.
 //!
 //! `kc.sh` has hundreds of options, families such as `--spi-…`, short options of two letters, Java properties, and
 //! options before the command. They are moved behind the command: a setting's flag as `--name=value`, and the others
@@ -14,7 +14,7 @@ pub(super) const ARGUMENT: &str = "keycloak-argument";
 /// Options of `kc.sh` that take no value.
 const SWITCHES: [&str; 5] = ["-v", "--verbose", "--optimized", "--auto-build", "--debug"];
 
-/// The rewritten arguments, of which the first is the program.
+/// Returns the rewritten arguments, of which the first is the program.
 pub(super) fn rewrite(original: Vec<OsString>) -> Vec<OsString> {
     let (mut kept, mut moved) = (Vec::<OsString>::new(), Vec::new());
     let mut arguments = original.iter().peekable();
@@ -48,7 +48,7 @@ pub(super) fn rewrite(original: Vec<OsString>) -> Vec<OsString> {
     kept
 }
 
-/// The replacement of an option that takes a value; `None` for the command's own flags and for unknown ones.
+/// Returns the replacement of an option that takes a value; `None` for the command's own flags and for unknown ones.
 fn flag_for(name: &str) -> Option<String> {
     let option = match name {
         "-cf" => "config-file",

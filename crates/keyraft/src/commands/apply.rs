@@ -76,7 +76,7 @@ fn read_realms(options: &Apply) -> anyhow::Result<Vec<Representation>> {
         "{} names no realm: it needs a field \"realm\"",
         options.file.display()
     );
-    // The roles of `master` refer to a client that each other realm brings with it.
+    // The roles of `master` refer to a client that is created with each other realm.
     realms.sort_by_key(|realm| realm["realm"] == MASTER);
     Ok(realms)
 }

@@ -1,7 +1,7 @@
-//! `keyraft bootstrap-admin user|service`: another administrator, for who has lost every one.
+//! `keyraft bootstrap-admin user|service`: creates an admin, for example to recover access.
 //!
-//! Whoever can run this holds the master key and the database already, so it asks for no other proof. Secrets
-//! come from a variable or from the terminal, never from the command line, which every process can read.
+//! The caller already has the master key and access to the database, so no further authentication is required. Secrets
+//! come from an environment variable or the terminal, never from the command line, which every process can read.
 
 use anyhow::{Context as _, bail};
 use keyraft_core::bootstrap::{self, FirstAdmin};
@@ -13,22 +13,22 @@ use crate::{
     config::weakness,
 };
 
-/// Keycloak's default for both.
+/// Keycloak's default username and client ID.
 const NAME: &str = "temp-admin";
 
-/// Carries out `keyraft bootstrap-admin …`.
+/// Runs `keyraft bootstrap-admin …`.
 pub(super) fn run(verb: BootstrapVerb) -> anyhow::Result<()> {
     let (settings, first, done) = match verb {
         BootstrapVerb::User(NewUser { username, username_env, password_env, no_prompt, settings }) => {
             let name = name(username, username_env)?;
             let password = secret("password", &name, password_env, no_prompt)?;
-            let done = format!("The administrator {name} can sign in at the realm master.");
+            let done = format!("Created the admin user {name} in the master realm.");
             (settings, FirstAdmin { username: name, password: Some(password), ..FirstAdmin::default() }, done)
         }
         BootstrapVerb::Service(NewService { client_id, client_id_env, secret_env, no_prompt, settings }) => {
             let id = name(client_id, client_id_env)?;
             let secret = secret("client secret", &id, secret_env, no_prompt)?;
-            let done = format!("The client {id} can get tokens at the realm master.");
+            let done = format!("Created the admin service account {id} in the master realm.");
             (
                 settings,
                 FirstAdmin { client_id: id, client_secret: Some(secret), ..FirstAdmin::default() },
@@ -46,7 +46,7 @@ pub(super) fn run(verb: BootstrapVerb) -> anyhow::Result<()> {
         };
         let added = added.await;
         store.close().await;
-        added.context("no administrator was made")
+        added.context("failed to create the admin")
     })?;
     say(&done);
     Ok(())
@@ -69,9 +69,9 @@ fn secret(what: &str, name: &str, variable: Option<String>, no_prompt: bool) -> 
         }
         None => {
             let first = Secret::new(rpassword::prompt_password(format!("New {what} of {name}: "))?);
-            let again = Secret::new(rpassword::prompt_password("Once more: ")?);
+            let again = Secret::new(rpassword::prompt_password("Repeat it: ")?);
             if !first.matches(again.expose()) {
-                bail!("the two differ");
+                bail!("the entries do not match");
             }
             first
         }
@@ -82,9 +82,10 @@ fn secret(what: &str, name: &str, variable: Option<String>, no_prompt: bool) -> 
     }
 }
 
-/// What a variable holds.
+/// Reads a non-empty environment variable.
 pub(super) fn read(variable: &str) -> anyhow::Result<String> {
-    let text = std::env::var(variable).with_context(|| format!("the variable {variable} holds no text"))?;
+    let text = std::env::var(variable)
+        .with_context(|| format!("the variable {variable} is not set or not valid Unicode"))?;
     if text.is_empty() {
         bail!("the variable {variable} is empty");
     }

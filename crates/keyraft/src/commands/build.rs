@@ -9,7 +9,7 @@ use crate::{
     },
 };
 
-/// Carries out `keyraft build`.
+/// Runs `keyraft build`.
 pub(super) fn run(settings: Settings) -> anyhow::Result<()> {
     let loaded = Config::read(Mode::Dev, &settings.sources());
     // Keycloak stores these for `start --optimized`, which would otherwise run without them unnoticed.

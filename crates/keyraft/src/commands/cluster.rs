@@ -1,7 +1,7 @@
-//! `keyraft cluster …`: looks at the cluster and governs it, from the machine of one of its nodes.
+//! `keyraft cluster …`: inspects and manages the cluster, from the machine of one of its nodes.
 //!
-//! Most verbs ask the running node (see `control`); `recover`, `join` without an address and `skip` work on the
-//! data folder of a node that is stopped.
+//! Most subcommands send a request to the running node (see `control`). `recover`, `skip` and `join` without an address
+//! work on the data folder of a stopped node.
 
 use std::{fmt::Write as _, path::Path};
 
@@ -16,7 +16,7 @@ use crate::{
     control::{self, Answer, Question},
 };
 
-/// Carries out `keyraft cluster …`.
+/// Runs `keyraft cluster …`.
 pub(super) fn run(verb: ClusterVerb) -> anyhow::Result<()> {
     match verb {
         ClusterVerb::Status { json, settings } => {
@@ -26,27 +26,29 @@ pub(super) fn run(verb: ClusterVerb) -> anyhow::Result<()> {
         ClusterVerb::Join { address, settings } => {
             let config = settings_of::load(settings)?;
             match address {
-                Some(address) => asked(&config, &Question::Join(address), "The node looks there as well."),
+                Some(address) => {
+                    asked(&config, &Question::Join(address), "Added the address to the node's seeds.")
+                }
                 None => set_aside(&config),
             }
         }
         ClusterVerb::Leave { settings } => {
-            let done = "This node is no member any more; stop it.";
+            let done = "This node has left the cluster; stop it.";
             asked(&settings_of::load(settings)?, &Question::Leave, done)
         }
         ClusterVerb::Remove { name, settings } => {
-            let done = format!("{name} is no member any more.");
+            let done = format!("Removed {name} from the cluster.");
             asked(&settings_of::load(settings)?, &Question::Remove(name), &done)
         }
         ClusterVerb::Transfer { to, settings } => {
-            asked(&settings_of::load(settings)?, &Question::Transfer(to), "The leadership is handed over.")
+            asked(&settings_of::load(settings)?, &Question::Transfer(to), "Transferred leadership.")
         }
         ClusterVerb::Reform { settings } => {
-            let done = "The nodes that are here form the cluster anew as soon as they see each other.";
+            let done = "The waiting nodes will form a new cluster as soon as they can reach each other.";
             asked(&settings_of::load(settings)?, &Question::Reform, done)
         }
         ClusterVerb::Snapshot { settings } => {
-            asked(&settings_of::load(settings)?, &Question::Snapshot, "A snapshot is written.")
+            asked(&settings_of::load(settings)?, &Question::Snapshot, "Wrote a snapshot.")
         }
         ClusterVerb::Recover { from, settings } => {
             let config = settings_of::load(settings)?;
@@ -54,9 +56,10 @@ pub(super) fn run(verb: ClusterVerb) -> anyhow::Result<()> {
         }
         ClusterVerb::Skip { entry, settings } => {
             let folder = cluster_folder(&settings_of::load(settings)?);
-            offline::skip(&folder, &entry).context("the entry was not noted; is the node stopped?")?;
+            offline::skip(&folder, &entry)
+                .context("failed to mark the entry as skipped; is the node stopped?")?;
             say(&format!(
-                "The entry {entry} will be passed over at the next start. Do the same on every node, then start them."
+                "The entry {entry} will be skipped at the next start. Do the same on every node, then start them."
             ));
             Ok(())
         }
@@ -86,7 +89,7 @@ fn asked(config: &Config, question: &Question, done: &str) -> anyhow::Result<()>
     Ok(())
 }
 
-/// What a person wants to read: the sentence first, then who and where.
+/// Formats the status for a terminal: the summary first, then one line per node.
 fn words(status: &Status, unready: Option<&str>) -> String {
     let mut out = format!("{}\n", status.summary);
     if let Some(why) = unready {
@@ -114,28 +117,29 @@ fn words(status: &Status, unready: Option<&str>) -> String {
     out
 }
 
-/// Sets the data of an earlier membership aside, so that the next start joins as a new member.
+/// Moves the data of an earlier membership aside, so that the next start joins as a new member.
 fn set_aside(config: &Config) -> anyhow::Result<()> {
     let folder = cluster_folder(config);
-    let aside = offline::set_aside(&folder).context("the data was not set aside; is the node stopped?")?;
+    let aside =
+        offline::set_aside(&folder).context("failed to move the cluster data aside; is the node stopped?")?;
     match aside {
         Some(place) => say(&format!(
-            "What this node held is in {} now. Its next start joins the cluster as a new member.",
+            "Moved this node's cluster data to {}. Its next start joins the cluster as a new member.",
             place.display()
         )),
-        None => say("There is nothing to set aside: the next start joins the cluster as a new member."),
+        None => say("This node has no cluster data. Its next start joins the cluster as a new member."),
     }
     Ok(())
 }
 
-/// Makes the survivor's state the cluster's, in a new epoch.
+/// Starts a new epoch with the survivor's state as the cluster's state.
 async fn recover(config: &Config, from: &str) -> anyhow::Result<()> {
     let node = config.cluster.node();
     if from != node {
         bail!("this is the data folder of {node}, not of {from}: run this on the survivor's machine");
     }
     if !config.cluster.is_on() {
-        bail!("cluster.expect is not set: give the settings that the node has");
+        bail!("cluster.expect is not set: use the same settings as the node");
     }
     let folder: &Path = &cluster_folder(config);
     let (store, _) = settings_of::open(config).await?;
@@ -147,10 +151,9 @@ async fn recover(config: &Config, from: &str) -> anyhow::Result<()> {
     let registry = ClusterRegistry::new(store.clone());
     let recovered = offline::recover(folder, &survivor, &registry).await;
     store.close().await;
-    let recovered = recovered.context("nothing was recovered; the data is as it was")?;
+    let recovered = recovered.context("recovery failed; the data is unchanged")?;
     say(&format!(
-        "Epoch {} begins with {from} and what it held ({} entries). Start it; every other node must run `keyraft cluster \
-         join` before it starts again, and joins as a new member.",
+        "Epoch {} begins with the data of {from} ({} entries). Start that node; every other node must run `keyraft cluster join` before it starts again, and joins as a new member.",
         recovered.epoch, recovered.entries
     ));
     Ok(())

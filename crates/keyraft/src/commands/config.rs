@@ -1,11 +1,11 @@
-//! `keyraft config check|show|reference`: looks at the configuration without starting.
+//! `keyraft config check|show|reference`: inspects the configuration without starting the server.
 
 use crate::{
     cli::{ConfigVerb, Look, complain, say},
     config::{Config, Mode, Problems, reference},
 };
 
-/// Carries out `keyraft config …`.
+/// Runs `keyraft config …`.
 pub(super) fn run(verb: ConfigVerb) -> anyhow::Result<()> {
     match verb {
         ConfigVerb::Reference { markdown: true } => say(&reference::markdown()),
@@ -14,7 +14,7 @@ pub(super) fn run(verb: ConfigVerb) -> anyhow::Result<()> {
             let (mode, command) = mode(&look);
             let loaded = Config::load(mode, &look.settings.sources())?;
             warn(&loaded.warnings);
-            say(&format!("`keyraft {command}` takes these settings."));
+            say(&format!("`keyraft {command}` accepts these settings."));
         }
         ConfigVerb::Show(look) => {
             let (mode, _) = mode(&look);

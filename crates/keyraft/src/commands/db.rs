@@ -1,4 +1,4 @@
-//! `keyraft db plan|migrate`: the schema, looked at and brought up to date without serving.
+//! `keyraft db plan|migrate`: inspects or migrates the schema without starting the server.
 
 use anyhow::Context as _;
 use keyraft_core::seal;
@@ -10,7 +10,7 @@ use crate::{
     dev,
 };
 
-/// Carries out `keyraft db …`.
+/// Runs `keyraft db …`.
 pub(super) fn run(verb: DbVerb) -> anyhow::Result<()> {
     let (changes, settings) = match verb {
         DbVerb::Plan { settings } => (false, settings),
@@ -21,7 +21,8 @@ pub(super) fn run(verb: DbVerb) -> anyhow::Result<()> {
     let store = assemble::store_settings(&config)?;
     super::runtime(&config)?.block_on(async {
         if changes {
-            let steps = seal::migrate(&store, "db migrate").await.context("the database was not migrated")?;
+            let steps =
+                seal::migrate(&store, "db migrate").await.context("failed to migrate the database")?;
             say(&format!("{steps} steps were run; the schema is up to date."));
             return Ok(());
         }

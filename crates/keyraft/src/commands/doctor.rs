@@ -1,7 +1,7 @@
-//! `keyraft doctor`: looks at everything that a node depends on, and says what to do about each thing that is wrong.
+//! `keyraft doctor`: checks everything that a node depends on, and suggests a fix for each problem.
 //!
-//! It asks what the node itself would ask, with the node's settings, whether or not the node runs. Each part gives
-//! [`Finding`]s; what counts as wrong is decided by pure functions beside them.
+//! It performs the node's own checks with the node's settings, whether or not the node is running. Each submodule
+//! returns [`Finding`]s, and pure functions classify the measurements.
 
 mod database;
 mod disk;
@@ -16,12 +16,12 @@ use crate::{
     config::{Config, Mode, Problem},
 };
 
-/// Carries out `keyraft doctor`.
+/// Runs `keyraft doctor`.
 pub(super) fn run(look: Look) -> anyhow::Result<()> {
     let mode = if look.dev { Mode::Dev } else { Mode::Production };
     let sources = look.settings.sources();
     let mut findings = match Config::load(mode, &sources) {
-        Ok(_) => vec![Finding::well("settings", "`start` takes them")],
+        Ok(_) => vec![Finding::well("settings", "`start` accepts them")],
         Err(problems) => problems.0.into_iter().map(of_setting).collect(),
     };
     let config = Config::read(mode, &sources).config;
@@ -36,8 +36,8 @@ pub(super) fn run(look: Look) -> anyhow::Result<()> {
     let wrong = findings.iter().filter(|finding| finding.state == State::Wrong).count();
     match wrong {
         0 => Ok(()),
-        1 => bail!("one thing is wrong"),
-        _ => bail!("{wrong} things are wrong"),
+        1 => bail!("found 1 problem"),
+        _ => bail!("found {wrong} problems"),
     }
 }
 

@@ -1,7 +1,7 @@
-//! `keyraft export`: realms into files of Keycloak's form, to import there or here.
+//! `keyraft export`: writes realms to files in Keycloak's format, for import into Keycloak or Keyraft.
 //!
-//! An export is a backup: it holds password hashes, private keys and secrets in clear, so its files are readable
-//! by their owner alone.
+//! An export is a backup. It contains password hashes, private keys and secrets in clear text, so only their owner can
+//! read its files.
 
 mod output;
 mod writer;
@@ -27,13 +27,13 @@ use crate::{
     shutdown::Signals,
 };
 
-/// Carries out `keyraft export`.
+/// Runs `keyraft export`.
 pub(super) fn run(options: Export) -> anyhow::Result<()> {
     let place = Place::of(&options)?;
     let Export { settings, realm, users, users_per_file, .. } = options;
     let config = offline::load(settings)?;
     if let Ok(Target::Sqlite(file)) = config.database_target() {
-        // Opening would make one, and a backup of nothing would pass for a backup.
+        // Opening would create an empty database, whose export could be mistaken for a backup.
         ensure!(file.exists(), "nothing to export: there is no database {}", file.display());
     }
     let (names, staged) = terminal::with_progress(|progress| {
@@ -112,7 +112,7 @@ async fn write(
     Ok((names, staged))
 }
 
-/// Where the files go.
+/// The destination of an export.
 enum Place {
     File(PathBuf),
     Folder(PathBuf),
@@ -120,19 +120,19 @@ enum Place {
 
 impl Place {
     fn of(options: &Export) -> anyhow::Result<Self> {
-        ensure!(options.users_per_file > 0, "--users-per-file 0 would need endless files");
+        ensure!(options.users_per_file > 0, "--users-per-file must be at least 1");
         match (&options.file, &options.dir) {
             (Some(_), None) if matches!(options.users, Some(Users::SameFile | Users::DifferentFiles)) => {
-                bail!("--file is one file: with it, --users is realm_file or skip")
+                bail!("with --file, --users must be realm_file or skip")
             }
             (Some(file), None) => Ok(Self::File(file.clone())),
             (None, Some(folder)) => Ok(Self::Folder(folder.clone())),
-            _ => bail!("name one of --file and --dir"),
+            _ => bail!("specify either --file or --dir"),
         }
     }
 }
 
-/// Removes the users files that an earlier export of these realms left: an import would bring deleted people back.
+/// Removes the users files of an earlier export of these realms, because importing them would restore deleted users.
 fn remove_stale(folder: &Path, realms: &[String], written: &HashSet<PathBuf>) -> anyhow::Result<()> {
     let failed = || format!("cannot remove an earlier export's users from {}", folder.display());
     for entry in fs::read_dir(folder).with_context(failed)? {
@@ -149,13 +149,14 @@ fn remove_stale(folder: &Path, realms: &[String], written: &HashSet<PathBuf>) ->
     Ok(())
 }
 
-/// Names the files of realms that were deleted or renamed since. They stay: each may be its realm's last backup.
+/// Warns about the files of realms that were deleted or renamed since. They are kept: each may be its realm's last
+/// backup.
 fn warn_of_others(folder: &Path, realms: &[String]) {
     for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
         let realm = path.file_name().and_then(|name| name.to_str()?.strip_suffix("-realm.json"));
         if realm.is_some_and(|realm| realms.iter().all(|name| name != realm)) {
             complain(&format!(
-                "warning: {} is of no realm here, yet an import of the folder would read it",
+                "warning: {} belongs to no realm in this database, but an import of the folder would read it",
                 path.display()
             ));
         }

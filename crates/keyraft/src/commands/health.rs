@@ -6,7 +6,7 @@ use crate::{
     health,
 };
 
-/// Carries out `keyraft health`.
+/// Runs `keyraft health`.
 pub(super) fn run(settings: Settings) -> anyhow::Result<()> {
     let config = Config::read(Mode::Dev, &settings.sources()).config;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

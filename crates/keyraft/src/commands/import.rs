@@ -1,7 +1,7 @@
-//! `keyraft import`, and `--import-realm` of `start` and `start-dev`: realms out of Keycloak's export files.
+//! `keyraft import`, and `--import-realm` of `start` and `start-dev`: imports realms from Keycloak's export files.
 //!
-//! All realms of an import are written in one transaction, or none. What a file configures and this release
-//! does not do is reported first: nothing is weakened in silence.
+//! All realms of an import are written in one transaction. Anything that a file configures and this release does not
+//! support is reported first, so that security is never weakened silently.
 
 pub(super) mod terminal;
 
@@ -21,7 +21,7 @@ use crate::{
     config::{Config, Mode},
 };
 
-/// Carries out `keyraft import`.
+/// Runs `keyraft import`.
 pub(super) fn run(options: Import) -> anyhow::Result<()> {
     let Import { file, dir, overwrite, settings } = options;
     let path = file.or(dir).context("neither --file nor --dir")?;
@@ -53,12 +53,12 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Makes `master` and the first administrator in an empty database, and with `import` brings in the realms in the
-/// folder `import` of the data folder; those that are there stay as they are. Says whether it made the
-/// administrator.
+/// Creates `master` and the initial admin in an empty database, and returns whether it created the admin.
+///
+/// With `import`, also imports the realms in the import folder, skipping those that exist.
 ///
 /// # Errors
-/// A file cannot be read or does not fit; then nothing was imported or made, and the start fails.
+/// Fails if a file is unreadable or invalid. Nothing is imported or created then, and the start fails.
 pub(crate) async fn first_start(
     core: &Core,
     config: &Config,
@@ -94,7 +94,7 @@ fn waiting(config: &Config) -> anyhow::Result<Vec<Source>> {
     if folder.is_dir() {
         return Ok(files::open(&folder, placeholders(config).as_ref(), &Progress::default())?);
     }
-    tracing::info!("nothing to import: {} is not there", folder.display());
+    tracing::info!("nothing to import: {} does not exist", folder.display());
     Ok(Vec::new())
 }
 

@@ -1,4 +1,4 @@
-//! One file a command.
+//! The commands, one module each.
 
 mod apply;
 mod bootstrap_admin;
@@ -25,10 +25,10 @@ use crate::{
     config::{Config, Mode},
 };
 
-/// Carries out a command.
+/// Runs a command.
 ///
 /// # Errors
-/// [`crate::config::Problems`] when settings are wrong; otherwise what failed.
+/// [`crate::config::Problems`] for invalid settings; otherwise the command's error.
 pub(crate) fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::StartDev(options) => start::run(Mode::Dev, options),
@@ -48,7 +48,7 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
     }
 }
 
-/// The threads that commands run on, and requests.
+/// Builds the runtime for commands and requests.
 fn runtime(config: &Config) -> anyhow::Result<Runtime> {
     let mut builder = Builder::new_multi_thread();
     if let Some(threads) = config.general.threads {

@@ -1,4 +1,4 @@
-//! What the commands share that work on the database without serving: their settings, keys and clock.
+//! The settings, keys and clock of commands that work on the database without starting the server.
 
 use keyraft_core::bootstrap::FirstAdmin;
 use keyraft_crypto::password::Hasher;
@@ -12,10 +12,10 @@ use crate::{
     dev, telemetry,
 };
 
-/// Reads the settings that such a command needs: where the database is, and the key to its secrets.
+/// Loads the settings that such a command needs: the database and the key to its secrets.
 ///
-/// Whether the set-up would be safe to serve is not asked. A master key that `start-dev` has left in the data
-/// folder counts, so that these commands work beside it without any setting.
+/// The production checks are skipped. A master key that `start-dev` left in the data folder is used, so that these
+/// commands work on its data without any settings.
 pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
     let mut loaded = Config::load(Mode::Dev, &settings.sources())?;
     telemetry::start_logging(&loaded.config.log, None);
@@ -34,8 +34,8 @@ pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
 /// Opens the database with its secrets.
 pub(super) async fn open(config: &Config) -> anyhow::Result<(Db, Hasher)> {
     if config.general.master_key.is_empty() {
-        let what = format!("is not set, and {} holds none", config.general.data_dir.display());
-        let remedy = "Set KEYRAFT_MASTER_KEY or KEYRAFT_MASTER_KEY_FILE to the one that the server has.";
+        let what = format!("is not set, and {} contains none", config.general.data_dir.display());
+        let remedy = "Set KEYRAFT_MASTER_KEY or KEYRAFT_MASTER_KEY_FILE to the server's master key.";
         return Err(Problems(vec![Problem::new("master_key", what, remedy)]).into());
     }
     dev::make_folder(&config.general.data_dir)?;
@@ -43,15 +43,15 @@ pub(super) async fn open(config: &Config) -> anyhow::Result<(Db, Hasher)> {
     Ok((store, Hasher::start()?))
 }
 
-/// Makes `master` and its first administrator where it is not there, so that a command may be the first thing that
-/// meets an empty database. Says whether it made it.
+/// Creates `master` and its initial admin if they are missing, so that a command can run on an empty database. Returns
+/// whether it created them.
 pub(super) async fn make_master(store: &Db, hasher: &Hasher, first: &FirstAdmin) -> anyhow::Result<bool> {
     Ok(keyraft_core::bootstrap::run(store, hasher, first, now()).await?)
 }
 
-/// The wall clock.
+/// Returns the wall-clock time.
 pub(super) fn now() -> UnixMs {
-    #[expect(clippy::disallowed_methods, reason = "no cluster runs here whose clock would be the time")]
+    #[expect(clippy::disallowed_methods, reason = "no cluster is running to provide the time")]
     let now = std::time::SystemTime::now();
     let since = now.duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     UnixMs(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))

@@ -10,7 +10,7 @@ use keyraft_store::{Db, realms};
 use super::offline;
 use crate::cli::{RepairRealms, say};
 
-/// Carries out `keyraft repair`.
+/// Runs `keyraft repair`.
 pub(super) fn run(options: RepairRealms) -> anyhow::Result<()> {
     let RepairRealms { realm, from, dry_run, settings } = options;
     let config = offline::load(settings)?;
@@ -43,7 +43,7 @@ pub(super) async fn unlock_master(store: &Db) -> anyhow::Result<()> {
 /// Logs a warning if `master` needs the repair before an administrator can use the admin API.
 ///
 /// # Errors
-/// The database does not answer.
+/// Fails if the database is unavailable.
 pub(crate) async fn warn_of_lockout(store: &Db) -> anyhow::Result<()> {
     if repair::locks_administrators_out(store).await? {
         tracing::warn!(

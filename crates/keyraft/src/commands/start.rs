@@ -1,8 +1,8 @@
-//! `keyraft start` and `keyraft start-dev`: from settings to a serving node, and back.
+//! `keyraft start` and `keyraft start-dev`: starts a node from its settings, serves requests and shuts down.
 //!
-//! The order is fixed: settings are judged, files are read, sockets are bound, the management port answers,
-//! the rooms open, requests are taken. Stopping goes the other way round, so that no request meets a closed
-//! room and no acknowledged write is lost.
+//! The order is fixed: validate settings, read files, bind sockets, serve the management port, open the store and the
+//! cluster, accept requests. Shutdown runs in reverse, so that no request reaches a closed component and no
+//! acknowledged write is lost.
 
 mod listeners;
 
@@ -33,12 +33,12 @@ use crate::{
     telemetry::{self, Measured, Metrics, Traces},
 };
 
-/// How often samples are folded into buckets.
+/// The interval at which metric samples are aggregated into histogram buckets.
 const FOLD_EVERY: Duration = Duration::from_secs(5);
-/// Connections of probes and scrapers at once.
+/// The maximum number of concurrent connections of probes and scrapers.
 const MANAGEMENT_CONNECTIONS: u32 = 64;
 
-/// Carries out `start` or `start-dev`.
+/// Runs `start` or `start-dev`.
 pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
     let loaded = Config::load(mode, &options.settings.sources())?;
     let mut config = loaded.config;
@@ -55,27 +55,27 @@ pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
     if options.dry_run {
         return Ok(());
     }
-    // `keyraft health` looks here, also when `dev-mem` moves the data.
+    // `keyraft health` reads from this folder, even when `dev-mem` moves the data.
     let data_dir = config.general.data_dir.clone();
     dev::use_temporary_folder(&mut config)?;
     let administrator = match mode {
         Mode::Dev => dev::prepare(&mut config)?,
         Mode::Production => FirstAdministrator::AsConfigured,
     };
-    // Requests may keep their threads busy for as long as they like, with signatures above all; a heartbeat that waited behind
-    // them would cost the cluster its leader. Nor does it wait for probes and work in the background.
+    // Requests can keep their threads busy indefinitely, above all with signatures, and a heartbeat queued behind them
+    // would cause an election. Heartbeats do not queue behind probes and background work either.
     let (requests, cluster, node) = (super::runtime(&config)?, thread("cluster")?, thread("node")?);
     let threads = Threads { requests: requests.handle().clone(), cluster: cluster.handle().clone() };
     node.block_on(serve(&config, &data_dir, administrator, options.import_realm, threads))
 }
 
-/// Where things run that do not run in the background.
+/// The runtimes for requests and for Raft; background work has its own.
 struct Threads {
     requests: Handle,
     cluster: Handle,
 }
 
-/// A thread for many tasks, of which none computes for long.
+/// Builds a single-threaded runtime for tasks that never compute for long.
 fn thread(name: &str) -> anyhow::Result<Runtime> {
     let mut builder = Builder::new_multi_thread();
     builder.worker_threads(1).thread_name(name).enable_all().build().context("cannot start threads")
@@ -120,7 +120,7 @@ async fn serve(
     let opening = assemble::open(config, import, operators, loops, threads.cluster);
     let house = tokio::select! {
         house = opening => house?,
-        name = signals.next() => anyhow::bail!("{name} while starting"),
+        name = signals.next() => anyhow::bail!("received {name} while starting"),
     };
     // Only now is the data folder known not to belong to another process.
     let _published = match health_address {
@@ -218,7 +218,7 @@ async fn fold(metrics: Metrics, pulse: Pulse) {
     }
 }
 
-/// Says where to go, and who may: to the log for `start`, to the person for `start-dev`.
+/// Logs the listening addresses and, for `start-dev`, prints the URL and the admin credentials.
 fn tell(config: &Config, doors: &[(Listener, &str)], house: &House, administrator: &FirstAdministrator) {
     let mut places = Vec::new();
     for (listener, scheme) in doors {

@@ -1,4 +1,4 @@
-//! The first administrator.
+//! Settings for the first administrator.
 
 use keyraft_crypto::secret::Secret;
 

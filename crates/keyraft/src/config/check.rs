@@ -1,4 +1,4 @@
-//! What is wrong in every mode: values that contradict each other, files that are not there.
+//! Validates settings in every mode: contradictory values and missing files.
 
 #![expect(clippy::disallowed_methods, reason = "runs before anything is served")]
 
@@ -8,7 +8,7 @@ use keyraft_crypto::seal::MasterKeys;
 
 use super::{Config, Mode, PublicUrl, check_cluster, problem::Problem};
 
-/// Notes what cannot work, whatever the mode.
+/// Collects the problems that apply in every mode.
 pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
     check_database(config, problems, warnings);
     check_hostname(config, problems, warnings);
@@ -42,7 +42,7 @@ fn check_tls(config: &Config, problems: &mut Vec<Problem>) {
             let remedy = "Allow TLSv1.3 or TLSv1.2, and an AES-GCM or ChaCha20 cipher suite of that version.";
             problems.push(Problem::new(
                 setting,
-                "and the cipher suites have nothing available in common",
+                "and the cipher suites have no available combination",
                 remedy,
             ));
         }
@@ -76,13 +76,13 @@ fn check_database(config: &Config, problems: &mut Vec<Problem>, warnings: &mut V
     }
     let database = &config.database;
     if database.url.is_some() && database.used_url().is_none() {
-        warnings.push("db.url names an H2 database, which is not read; SQLite takes its place".into());
+        warnings.push("db.url names an H2 database, which is not read; SQLite is used instead".into());
     }
     if database.host.is_some() && database.used_host().is_none() {
         warnings.push("db.host is not used, because db.url is set or the database is embedded".into());
     }
     if config.database.pool_max_size == 0 {
-        problems.push(Problem::new("db.pool_max_size", "is 0", "Allow one connection at least."));
+        problems.push(Problem::new("db.pool_max_size", "is 0", "Allow at least one connection."));
     }
 }
 
@@ -90,15 +90,14 @@ fn check_hostname(config: &Config, problems: &mut Vec<Problem>, warnings: &mut V
     let full = matches!(config.hostname.url, Some(PublicUrl::Full(_)));
     if config.mode == Mode::Dev && config.hostname.strict && config.hostname.url.is_none() {
         let remedy =
-            "Set KEYRAFT_HOSTNAME, or leave KEYRAFT_HOSTNAME_STRICT away: names then follow the request.";
+            "Set KEYRAFT_HOSTNAME, or unset KEYRAFT_HOSTNAME_STRICT to derive URLs from the request.";
         problems.push(Problem::new("hostname.strict", "is true, and no host name is set", remedy));
     }
     if let (Mode::Production, true, Some(PublicUrl::Host(_)), Some(url)) =
         (config.mode, config.hostname.strict, &config.hostname.url, config.public_url())
     {
         warnings.push(format!(
-            "hostname.url is a bare host name, which means {url} here; set KEYRAFT_HOSTNAME to the full URL if \
-             people use another scheme or port"
+            "hostname.url is a bare host name, which means {url} here; set KEYRAFT_HOSTNAME to the full URL if users connect with another scheme or port"
         ));
     }
     if config.hostname.backchannel_dynamic && !full {
@@ -124,7 +123,7 @@ fn check_https(config: &Config, problems: &mut Vec<Problem>) {
             {
                 if let Err(error) = std::fs::File::open(path) {
                     let what = format!("{} cannot be read: {error}", path.display());
-                    let remedy = "Name a PEM file that exists and that this process may read.";
+                    let remedy = "Specify a PEM file that exists and that this process can read.";
                     problems.push(Problem::new(setting, what, remedy));
                 }
             }
@@ -134,18 +133,17 @@ fn check_https(config: &Config, problems: &mut Vec<Problem>) {
             let remedy = "Set KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE to the certificate's private key.";
             problems.push(Problem::new(
                 "https.certificate_key_file",
-                "is missing beside its certificate",
+                "is required when a certificate is set",
                 remedy,
             ));
         }
         (None, Some(_)) => {
             let remedy = "Set KEYRAFT_HTTPS_CERTIFICATE_FILE to the certificate of that key.";
-            problems.push(Problem::new("https.certificate_file", "is missing beside its key", remedy));
+            problems.push(Problem::new("https.certificate_file", "is required when a key is set", remedy));
         }
     }
     if !https.is_on() && !config.http.enabled {
-        let remedy = "Give a certificate and its key (KEYRAFT_HTTPS_CERTIFICATE_FILE, KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE), \
-                      or, behind a proxy that ends TLS, set KEYRAFT_HTTP_ENABLED=true and KEYRAFT_PROXY_HEADERS.";
+        let remedy = "Set a certificate and its key (KEYRAFT_HTTPS_CERTIFICATE_FILE, KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE), or, behind a proxy that terminates TLS, set KEYRAFT_HTTP_ENABLED=true and KEYRAFT_PROXY_HEADERS.";
         problems.push(
             Problem::new(
                 "https.certificate_file",
@@ -178,23 +176,31 @@ fn check_ports(config: &Config, problems: &mut Vec<Problem>) {
         }
     }
     if config.http.max_connections == 0 {
-        problems.push(Problem::new("http.max_connections", "is 0", "Allow one connection at least."));
+        problems.push(Problem::new("http.max_connections", "is 0", "Allow at least one connection."));
     }
     if config.cluster.max_state_mib == 0 {
-        problems.push(Problem::new("cluster.max_state_mib", "is 0", "Allow some memory for sessions."));
+        problems.push(Problem::new(
+            "cluster.max_state_mib",
+            "is 0",
+            "Set the memory limit for sessions to at least 1 MiB.",
+        ));
     }
     if config.cluster.snapshot_mib == 0 {
-        problems.push(Problem::new("cluster.snapshot_mib", "is 0", "Allow some log between two snapshots."));
+        problems.push(Problem::new(
+            "cluster.snapshot_mib",
+            "is 0",
+            "Set the log size between snapshots to at least 1 MiB.",
+        ));
     }
     if config.general.threads == Some(0) {
-        problems.push(Problem::new("threads", "is 0", "Leave it away for one thread a core."));
+        problems.push(Problem::new("threads", "is 0", "Unset it to use one thread per core."));
     }
 }
 
 fn check_master_key(config: &Config, problems: &mut Vec<Problem>) {
     let keys = &config.general.master_key;
     if !keys.is_empty() && MasterKeys::parse(keys.iter().map(keyraft_crypto::Secret::expose)).is_err() {
-        let remedy = "Make one with `openssl rand -base64 32`; it must be 32 bytes in base64 or hex.";
-        problems.push(Problem::new("master_key", "holds a key that is too short or misspelled", remedy));
+        let remedy = "Generate one with `openssl rand -base64 32`; it must be 32 bytes in base64 or hex.";
+        problems.push(Problem::new("master_key", "contains a key that is too short or malformed", remedy));
     }
 }

@@ -1,4 +1,4 @@
-//! Sessions: how much memory they may take, and the nodes that keep them together.
+//! Settings for the replicated sessions: their memory limit and the nodes that replicate them.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -173,17 +173,17 @@ section! {
 }
 
 impl Cluster {
-    /// Whether this node is one of several, or of one that others may join.
+    /// Whether clustering is enabled, including for a one-node cluster that others may join.
     pub(crate) fn is_on(&self) -> bool {
         self.expect.is_some()
     }
 
-    /// This node's name.
+    /// Returns this node's name.
     pub(crate) fn node(&self) -> String {
         self.node_name.clone().unwrap_or_else(host_name)
     }
 
-    /// Where the other nodes reach this one.
+    /// Returns the `host:port` at which other nodes reach this one.
     pub(crate) fn advertised(&self) -> String {
         match (&self.advertise, self.listen) {
             (Some(advertise), _) => advertise.clone(),
@@ -193,7 +193,7 @@ impl Cluster {
     }
 }
 
-/// The host's name, in small letters, as names of nodes are.
+/// Returns the host name in lower case, as node names require.
 fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().to_lowercase()
 }

@@ -1,7 +1,7 @@
-//! Where durable data lives.
+//! Settings for the database.
 //!
-//! Three ways to say it: a URL of ours (`postgres://…`, `sqlite:…`), Keycloak's JDBC URL, or Keycloak's parts
-//! (host, port, database). All end in one [`Target`]. As in Keycloak, a URL takes precedence over the parts.
+//! A database is specified as a native URL (`postgres://…`, `sqlite:…`), as Keycloak's JDBC URL, or by Keycloak's parts
+//! (host, port, database). All resolve to one [`Target`]. As in Keycloak, a URL takes precedence over the parts.
 
 use std::{
     net::Ipv6Addr,
@@ -110,9 +110,9 @@ section! {
 /// The kind of database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// PostgreSQL, or CockroachDB, which speaks like it.
+    /// PostgreSQL, or the wire-compatible CockroachDB.
     Postgres,
-    /// One file, for one node.
+    /// An SQLite file, for a single node.
     Sqlite,
     /// An SQLite file that is removed on exit.
     Temporary,
@@ -133,8 +133,7 @@ choices!(TlsMode, "disabled or verify-server": "disabled" => Disabled, "verify-s
 pub(crate) const ALLOW_PLAIN: &str = "KC_DB_TLS_MODE: disabled  # if the database has no TLS, as in the stock postgres image, and its network is private";
 
 impl Setting for Kind {
-    const EXPECTS: &'static str =
-        "postgres or sqlite; data of another vendor comes over by export and import";
+    const EXPECTS: &'static str = "postgres or sqlite; migrate data from another vendor by export and import";
 
     fn parse(text: &str) -> Option<Self> {
         match text {
@@ -155,7 +154,7 @@ impl Setting for Kind {
     }
 }
 
-/// Where to connect.
+/// The database to connect to.
 #[derive(Debug, Clone)]
 pub(crate) enum Target {
     /// The file's path.
@@ -164,22 +163,22 @@ pub(crate) enum Target {
     Postgres(Secret),
 }
 
-/// A target with the findings about its URL.
+/// A target with the warnings about its URL.
 #[derive(Debug, Clone)]
 pub(crate) struct Resolved {
-    /// Where to connect.
+    /// The database to connect to.
     pub target: Target,
-    /// Sentences about parameters that have no effect or a surprising one.
+    /// Warnings about parameters that have no effect or a surprising one.
     pub warnings: Vec<String>,
     /// The comma-separated hosts whose certificates are verified only because no TLS setting says otherwise.
     pub verified_by_default: Option<String>,
 }
 
 impl Database {
-    /// Puts the parts together.
+    /// Combines the settings into a target.
     ///
     /// # Errors
-    /// What is wrong with them.
+    /// Fails if the settings are invalid or contradict each other.
     pub(crate) fn resolve(&self, data_dir: &Path) -> Result<Resolved, Problem> {
         let file =
             |path| Resolved { target: Target::Sqlite(path), warnings: Vec::new(), verified_by_default: None };
@@ -201,26 +200,26 @@ impl Database {
         match self.kind {
             Some(Kind::Temporary) if self.used_url().is_none() => Ok(resolved),
             Some(said) if said != kind => {
-                let what = format!("is {}, but the address is one of {}", said.text(), kind.text());
-                Err(Problem::new("db.kind", what, "Correct one of the two, or leave db.kind away."))
+                let what = format!("is {}, but the URL is for {}", said.text(), kind.text());
+                Err(Problem::new("db.kind", what, "Correct one of the two, or unset db.kind."))
             }
             _ => Ok(resolved),
         }
     }
 
-    /// `db.url`, unless it names H2, Keycloak's embedded database.
+    /// Returns `db.url`, unless it names H2, Keycloak's embedded database.
     pub(super) fn used_url(&self) -> Option<&str> {
         self.url.as_ref().map(Secret::expose).filter(|url| !url.starts_with("jdbc:h2:"))
     }
 
-    /// `db.host`, unless there is a URL or the database is embedded.
+    /// Returns `db.host`, unless there is a URL or the database is embedded.
     pub(super) fn used_host(&self) -> Option<&str> {
         self.host
             .as_deref()
             .filter(|_| self.url.is_none() && matches!(self.kind, None | Some(Kind::Postgres)))
     }
 
-    /// The JDBC URL that Keycloak builds from its parts, so that `db.properties` has pgJDBC's parameters.
+    /// Builds the JDBC URL from its parts as Keycloak does, so that `db.properties` has pgJDBC's parameters.
     fn url_of_parts(&self, hosts: &str) -> String {
         let hosts = hosts.split(',').map(|host| match host.trim() {
             host if host.parse::<Ipv6Addr>().is_ok() => format!("[{host}]"),
@@ -274,7 +273,7 @@ impl Database {
     }
 }
 
-/// The path in `sqlite:PATH` or `sqlite://PATH`.
+/// Returns the path in `sqlite:PATH` or `sqlite://PATH`.
 fn sqlite_path(url: &str) -> Option<PathBuf> {
     let path = url.strip_prefix("sqlite:")?;
     Some(PathBuf::from(path.strip_prefix("//").unwrap_or(path)))
@@ -371,7 +370,7 @@ mod tests {
     fn without_any_address_the_file_in_the_data_folder_serves() {
         match resolve(&[]).expect("resolves").target {
             Target::Sqlite(path) => assert_eq!(path, Path::new("data/keyraft.db")),
-            Target::Postgres(_) => panic!("nobody asked for one"),
+            Target::Postgres(_) => panic!("expected SQLite"),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Where a node keeps its files, and the key that seals its secrets.
+//! Settings for a node's files and for the key that seals its secrets.
 
 use std::path::PathBuf;
 
@@ -68,12 +68,12 @@ section! {
 }
 
 impl General {
-    /// The folder with the realm files for `--import-realm`.
+    /// Returns the folder with the realm files for `--import-realm`.
     pub(crate) fn import_folder(&self) -> PathBuf {
         self.import_dir.clone().unwrap_or_else(|| self.input_folder("import"))
     }
 
-    /// A folder that the operator fills: the one in the data folder, unless only Keycloak's exists.
+    /// Returns a folder of operator-supplied files: the one in the data folder, unless only Keycloak's exists.
     pub(super) fn input_folder(&self, name: &str) -> PathBuf {
         let own = self.data_dir.join(name);
         let keycloaks = self.keycloak_home.as_ref().map(|home| home.join("data").join(name));

@@ -1,4 +1,4 @@
-//! What the world calls this server.
+//! Settings for the server's public URL.
 
 use url::Url;
 
@@ -53,7 +53,7 @@ section! {
 pub(crate) enum PublicUrl {
     /// A full URL: scheme, host, port and path are fixed.
     Full(Url),
-    /// A host name: https, on the port that this server or its proxy answers on.
+    /// A host name, which implies HTTPS on the port that this server or its proxy listens on.
     Host(String),
 }
 
@@ -64,7 +64,7 @@ impl Setting for PublicUrl {
         if text.contains("://") {
             return <Url as Setting>::parse(text).map(Self::Full);
         }
-        // Only what is nothing but a host: a port or a path would be dropped silently.
+        // Accept only a plain host name: a port or a path would be dropped silently.
         let url = Url::parse(&format!("https://{text}")).ok()?;
         let bare = url.port().is_none() && url.path() == "/" && !text.ends_with(['/', ':']);
         (bare && url.host_str().is_some_and(|host| host.eq_ignore_ascii_case(text)))
@@ -80,14 +80,14 @@ impl Setting for PublicUrl {
 }
 
 impl Config {
-    /// The public base URL without a final slash, or `None` when requests decide.
+    /// Returns the public base URL without a trailing slash, or `None` if it is derived from each request.
     pub(crate) fn public_url(&self) -> Option<String> {
         let url = self.frontend()?;
         let path = if url.path() == "/" { self.http.relative_path.as_str() } else { "" };
         Some(format!("{}{path}", url.text()))
     }
 
-    /// What decides the names that pages, tokens and links carry.
+    /// Returns the hostname configuration that determines the URLs in pages, tokens and links.
     pub(crate) fn names(&self) -> keyraft_web::Hostname {
         let proxy_headers = match self.proxy.headers {
             None => keyraft_web::ProxyHeaders::Off,
@@ -111,8 +111,8 @@ impl Config {
         }
     }
 
-    /// A bare host name gets the scheme and port that this server answers on; behind a proxy whose headers
-    /// count, `https` on the usual port.
+    /// Returns the frontend URL. A bare host name gets this server's scheme and port or, behind a proxy whose headers
+    /// are trusted, `https` on the default port.
     fn frontend(&self) -> Option<Url> {
         let host = match self.hostname.url.as_ref()? {
             PublicUrl::Full(url) => return Some(url.clone()),

@@ -1,4 +1,4 @@
-//! Where this node listens, in clear and with TLS, and how it stops.
+//! Settings for the HTTP and HTTPS listeners and for shutdown.
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
@@ -72,15 +72,14 @@ section! {
         /// Default `30s`. Env `KEYRAFT_HTTP_BODY_TIMEOUT`.
         body_timeout: Duration = "HTTP_BODY_TIMEOUT", "30s";
 
-        /// How long a stopping node keeps serving while it reports not ready.
+        /// Time for which a stopping node keeps serving while it reports not ready.
         ///
         /// Set it to the time that load balancers need to notice, or they send requests to a closed port.
         ///
         /// Default `1s` (`start-dev`: `0s`). Env `KEYRAFT_SHUTDOWN_DELAY`, Keycloak's `KC_SHUTDOWN_DELAY`.
         shutdown_delay: Duration = "SHUTDOWN_DELAY" / "KC_SHUTDOWN_DELAY", "1s" dev "0s";
 
-        /// How long requests in progress may run after the shutdown delay before their connections are
-        /// closed.
+        /// Time that requests in progress may run after the shutdown delay before their connections are closed.
         ///
         /// Default `10s`. Env `KEYRAFT_SHUTDOWN_TIMEOUT`, Keycloak's `KC_SHUTDOWN_TIMEOUT`.
         shutdown_timeout: Duration = "SHUTDOWN_TIMEOUT" / "KC_SHUTDOWN_TIMEOUT", "10s";
@@ -125,12 +124,12 @@ section! {
 }
 
 impl Https {
-    /// Whether this node speaks TLS itself.
+    /// Whether this node terminates TLS itself.
     pub(crate) fn is_on(&self) -> bool {
         self.tls().is_some()
     }
 
-    /// The TLS settings of the HTTPS port, if it is on.
+    /// Returns the TLS settings of the HTTPS port, if it is enabled.
     pub(crate) fn tls(&self) -> Option<Tls<'_>> {
         Some(Tls {
             certificate: self.certificate_file.as_ref()?,
@@ -146,7 +145,7 @@ impl Https {
 pub(crate) struct RelativePath(String);
 
 impl RelativePath {
-    /// The prefix to put before `/realms/…`: empty at the root.
+    /// Returns the prefix for `/realms/…`; empty at the root.
     pub(crate) fn as_str(&self) -> &str {
         &self.0
     }

@@ -1,7 +1,7 @@
-//! Keycloak's options: their spellings, and what happens to those that no setting reads.
+//! Handles Keycloak's options in all their spellings, including those that have no setting.
 //!
 //! An option that has a setting sets it ([`layers`]). Any other is named in one warning ([`ignored`]), unless running
-//! without it would be less secure than the operator asked for ([`unsupported`]).
+//! without it would be less secure than the operator intended ([`unsupported`]).
 
 mod expression;
 pub(super) mod features;
@@ -16,7 +16,7 @@ use super::sources::fields;
 /// The options that no setting reads, those of older versions included. A final `*` stands for any text.
 const UNUSED: &str = include_str!("keycloak/unused.txt");
 
-/// The variable of an option: `KC_HTTP_PORT` for `http-port`. All spellings are compared in this form.
+/// Returns the variable of an option: `KC_HTTP_PORT` for `http-port`. All spellings are compared in this form.
 pub(super) fn variable_of(option: &str) -> String {
     format!("KC_{}", upper_snake_case(option))
 }

@@ -1,4 +1,4 @@
-//! What this node writes about itself, and how.
+//! Settings for logging.
 
 use tracing::level_filters::LevelFilter;
 
@@ -24,10 +24,10 @@ section! {
     }
 }
 
-/// A level for everything, and others for single parts.
+/// A default log level, and levels for individual targets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LogLevels {
-    /// The level of all that has none of its own.
+    /// The level of targets that have none of their own.
     pub root: LevelFilter,
     /// Prefix of a target (`keyraft_oidc`) and its level.
     pub targets: Vec<(String, LevelFilter)>,
@@ -35,7 +35,7 @@ pub(crate) struct LogLevels {
 
 impl Setting for LogLevels {
     const EXPECTS: &'static str =
-        "a level (off, error, warn, info, debug, trace), then part:level, by commas";
+        "a level (off, error, warn, info, debug, trace), then comma-separated target:level pairs";
 
     fn parse(text: &str) -> Option<Self> {
         let mut levels = Self { root: LevelFilter::INFO, targets: Vec::new() };
@@ -57,7 +57,7 @@ impl Setting for LogLevels {
     }
 }
 
-/// Keycloak's names are upper or lower case, and two of them are ours under another word.
+/// Parses a level in either case, including Keycloak's two additional names.
 fn level(text: &str) -> Option<LevelFilter> {
     match text.trim().to_ascii_lowercase().as_str() {
         "off" => Some(LevelFilter::OFF),
@@ -70,12 +70,12 @@ fn level(text: &str) -> Option<LevelFilter> {
     }
 }
 
-/// The form of a log line.
+/// The format of a log line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LogFormat {
     /// One readable line; control characters are escaped.
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 

@@ -1,4 +1,4 @@
-//! The port for probes and metrics.
+//! Settings for the management port, which serves probes and metrics.
 
 use std::{net::IpAddr, path::PathBuf};
 
@@ -118,7 +118,7 @@ impl Management {
         health || metrics
     }
 
-    /// The endpoints of the management port.
+    /// Returns the endpoints of the management port.
     pub(crate) fn own_endpoints(&self) -> Endpoints {
         let main = self.main_endpoints();
         Endpoints {
@@ -127,7 +127,7 @@ impl Management {
         }
     }
 
-    /// The endpoints of the HTTP and HTTPS ports.
+    /// Returns the endpoints of the HTTP and HTTPS ports.
     pub(crate) fn main_endpoints(&self) -> Endpoints {
         Endpoints {
             health: self.health_enabled && (self.on_main_ports || !self.serves_health),
@@ -147,7 +147,7 @@ impl Management {
 }
 
 impl Config {
-    /// The TLS settings of the management port, if it serves HTTPS.
+    /// Returns the TLS settings of the management port, if it serves HTTPS.
     pub(crate) fn management_tls(&self) -> Option<Tls<'_>> {
         let (own, https) = (Some(&self.management).filter(|own| own.allows_tls())?, &self.https);
         Some(Tls {

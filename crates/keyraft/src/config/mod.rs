@@ -1,8 +1,8 @@
-//! The configuration: flag over environment over TOML file over default.
+//! The configuration. In order of precedence, its sources are flags, the environment, the TOML file and defaults.
 //!
-//! One struct a section, one file a section. [`Config::load`] reads all of them, notes everything that is wrong
-//! at once, and gives a [`Config`] only when nothing is; no socket is opened before. What a realm's administrator
-//! may change is not here: it lives in the realm.
+//! Each section is one struct in its own file. [`Config::load`] reads all of them, collects every problem, and returns
+//! a [`Config`] only if there is none; no socket is opened before that. Settings that a realm's administrator can
+//! change are stored in the realm instead.
 
 mod bootstrap;
 mod check;
@@ -54,29 +54,29 @@ pub(crate) use self::{keycloak::is_option as is_keycloak_option, production::wea
 use self::{section::Section, sources::Values};
 use crate::{dev::TemporaryFolder, features::Feature};
 
-/// Which rules count.
+/// The mode, which selects defaults and validation rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// `start-dev`: needs no setting, trusts the request's host, serves plain http.
+    /// `start-dev`: needs no settings, trusts the request's host and serves plain HTTP.
     Dev,
-    /// `start`: refuses what is unsafe.
+    /// `start`: rejects unsafe settings.
     Production,
 }
 
 /// The whole configuration of a node.
 #[derive(Debug, Clone)]
 pub(crate) struct Config {
-    /// Which rules count.
+    /// The mode.
     pub mode: Mode,
     /// Data folder, master key, threads.
     pub general: General,
-    /// What the world calls this server.
+    /// The public URL.
     pub hostname: Hostname,
-    /// Where this node listens.
+    /// The HTTP listener.
     pub http: Http,
-    /// TLS of this node's own.
+    /// The HTTPS listener.
     pub https: Https,
-    /// The proxy in front.
+    /// The reverse proxy.
     pub proxy: Proxy,
     /// Connections that this node opens.
     pub outbound: Outbound,
@@ -86,11 +86,11 @@ pub(crate) struct Config {
     pub password_policy: PasswordPolicy,
     /// The port for probes and metrics.
     pub management: Management,
-    /// Where durable data lives.
+    /// The database.
     pub database: Database,
-    /// The log of sessions.
+    /// The replicated session log.
     pub cluster: Cluster,
-    /// What is written about this node.
+    /// Logging.
     pub log: Log,
     /// The export of traces.
     pub tracing: Tracing,
@@ -106,20 +106,20 @@ pub(crate) struct Config {
     pub temporary_folder: Option<Arc<TemporaryFolder>>,
 }
 
-/// A configuration that was read, good or not.
+/// A configuration that was read but may be invalid.
 #[derive(Debug)]
 pub(crate) struct Loaded {
-    /// The settings; where one could not be read, its default stands.
+    /// The settings, with the default in place of any value that could not be parsed.
     pub config: Config,
-    /// What is wrong in every mode.
+    /// The problems that apply in every mode.
     pub problems: Vec<Problem>,
-    /// What is left aside, such as options of Keycloak that mean nothing here.
+    /// Warnings, for example about Keycloak options that have no effect.
     pub warnings: Vec<String>,
-    /// Where the values come from.
+    /// The raw values with their sources.
     pub(crate) values: Values,
 }
 
-/// The table of settings, in the order of the reference.
+/// Returns the table of settings, in the order of the reference.
 pub(crate) fn sections() -> [&'static Section; 15] {
     [
         General::SECTION,
@@ -141,14 +141,14 @@ pub(crate) fn sections() -> [&'static Section; 15] {
 }
 
 impl Loaded {
-    /// The problems of Keycloak's options that cannot be ignored safely.
+    /// Returns the problems of Keycloak's options that cannot be ignored safely.
     pub(crate) fn unsupported_options(&self) -> Vec<Problem> {
         keycloak::unsupported::problems(&self.config, &self.values.ignored)
     }
 }
 
 impl Config {
-    /// Reads all sources without judging whether the whole is safe.
+    /// Reads all sources, without the production checks.
     pub(crate) fn read(mode: Mode, sources: &Sources) -> Loaded {
         let (mut problems, mut warnings) = (Vec::new(), Vec::new());
         let mut values = sources::gather(sources, &mut problems);
@@ -179,7 +179,7 @@ impl Config {
         if let Some(password) = values.get("db.password") {
             config.database.password = Some(keyraft_crypto::Secret::new(password.text.as_str()));
         }
-        // As in Keycloak, metrics reach the public ports only if they were asked for.
+        // As in Keycloak, metrics are served on the public ports only if they were enabled explicitly.
         if config.management.on_main_ports
             && matches!(values.origin("management.metrics_enabled"), sources::Origin::Default)
         {
@@ -200,10 +200,10 @@ impl Config {
         Loaded { config, problems, warnings, values }
     }
 
-    /// Reads all sources and judges them by the rules of `mode`.
+    /// Reads all sources and validates them with the rules of `mode`.
     ///
     /// # Errors
-    /// Everything that must change first, each with its remedy.
+    /// Returns every problem, each with its remedy.
     pub(crate) fn load(mode: Mode, sources: &Sources) -> Result<Loaded, Problems> {
         let mut loaded = Self::read(mode, sources);
         if mode == Mode::Production {
@@ -217,15 +217,15 @@ impl Config {
         Err(Problems(loaded.problems))
     }
 
-    /// The database's host, if its certificate is verified only because no TLS setting says otherwise.
+    /// Returns the database's host, if its certificate is verified only because no TLS setting says otherwise.
     pub(crate) fn database_verified_by_default(&self) -> Option<String> {
         self.database.resolve(&self.general.data_dir).ok()?.verified_by_default
     }
 
-    /// The proxies and CAs of outbound connections.
+    /// Returns the proxies and CAs of outbound connections.
     ///
     /// # Errors
-    /// A malformed proxy; [`Config::load`] has refused it before.
+    /// Fails for a malformed proxy, which [`Config::load`] has already rejected.
     pub(crate) fn egress(&self) -> Result<Egress, Problems> {
         let proxies = self.outbound.proxies().map_err(|problem| Problems(vec![problem]))?;
         Ok(Egress { proxies, mail_proxy: self.outbound.mail_proxy, roots: self.roots.clone() })
@@ -237,10 +237,10 @@ impl Config {
         keyraft_core::policies::blacklist::set_folder(folder);
     }
 
-    /// Where to connect for durable data.
+    /// Returns the database to connect to.
     ///
     /// # Errors
-    /// What contradicts itself; [`Config::load`] has refused it before.
+    /// Fails for contradictory settings, which [`Config::load`] has already rejected.
     pub(crate) fn database_target(&self) -> Result<Target, Problem> {
         self.database.resolve(&self.general.data_dir).map(|resolved| resolved.target)
     }

@@ -50,7 +50,7 @@ section! {
             / "KC_SPI_CONNECTIONS_HTTP_CLIENT__DEFAULT__PROXY_MAPPINGS"
             / "KC_SPI_CONNECTIONS_HTTP_CLIENT_DEFAULT_PROXY_MAPPINGS", "";
 
-        /// The proxy itself refuses internal destinations.
+        /// Whether the proxy itself blocks internal destinations.
         ///
         /// Only then does a URL from a request or from client registration go through the proxy, if it has a host name.
         ///
@@ -83,7 +83,7 @@ section! {
 choices!(MailProxy, "prefer, require or never": "prefer" => Prefer, "require" => Require, "never" => Never);
 
 impl Outbound {
-    /// The guard that these settings describe.
+    /// Returns the guard that these settings describe.
     pub(crate) fn guard(&self, mode: Mode) -> Guard {
         let networks = self.allowed_networks.clone();
         Guard::new(move |ip| networks.iter().any(|network| network.range.contains(ip)))
@@ -91,7 +91,7 @@ impl Outbound {
             .with_filtering_proxy(self.proxy_filters)
     }
 
-    /// The proxy for each host.
+    /// Returns the proxy for each host.
     ///
     /// # Errors
     /// A malformed proxy or mapping. It is not ignored, because requests would then bypass the proxy.
@@ -102,11 +102,11 @@ impl Outbound {
             (None, None) => return Ok(Proxies::default()),
         };
         let remedy =
-            "Correct it, or unset it to connect directly; `keyraft config show` tells where it is set.";
+            "Correct it, or unset it to connect directly; `keyraft config show` shows where it is set.";
         proxies.map_err(|error| Problem::new(setting, error.to_string(), remedy))
     }
 
-    /// The reCAPTCHA base URLs, without trailing slashes.
+    /// Returns the reCAPTCHA base URLs, without trailing slashes.
     pub(crate) fn recaptcha(&self) -> RecaptchaUrls {
         RecaptchaUrls {
             verify: self.recaptcha_url.as_ref().map(Setting::text),

@@ -23,7 +23,7 @@ section! {
 }
 
 impl PasswordPolicy {
-    /// The folder of password blacklists.
+    /// Returns the folder of password blacklists.
     pub(crate) fn blacklists_folder(&self, general: &General) -> PathBuf {
         self.blacklists_path.clone().unwrap_or_else(|| general.input_folder("password-blacklists"))
     }

@@ -1,22 +1,22 @@
-//! What is wrong with a configuration, and what to do about it.
+//! Configuration problems and their remedies.
 
 use std::fmt;
 
-/// One thing that must change before the server may start.
+/// A problem that must be fixed before the server can start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Problem {
     /// The setting's key, such as `hostname.url`, or the name as it was written.
     pub setting: String,
-    /// What is wrong, and where the value came from.
+    /// The description of the problem, including the value's source.
     pub what: String,
-    /// What to do, as a sentence.
+    /// The fix, as a sentence.
     pub remedy: String,
     /// Variables that resolve it, as lines of a Compose file.
     pub lines: Vec<String>,
 }
 
 impl Problem {
-    /// A problem from its three parts.
+    /// Creates a problem.
     pub(crate) fn new(
         setting: impl Into<String>,
         what: impl Into<String>,
@@ -33,7 +33,7 @@ impl Problem {
     }
 }
 
-/// All that is wrong at once, so that it is mended in one go.
+/// All problems of a configuration, so that they can be fixed in one pass.
 #[derive(Debug, thiserror::Error)]
 pub(crate) struct Problems(pub Vec<Problem>);
 
@@ -42,7 +42,7 @@ impl fmt::Display for Problems {
         let count = self.0.len();
         write!(f, "the configuration has {count} problem{}:", if count == 1 { "" } else { "s" })?;
         for Problem { setting, what, remedy, .. } in &self.0 {
-            // Values are shown as given: a control character must not reach the terminal.
+            // Prevents terminal escape injection: values are printed as they were provided.
             let line = format!("\n\n  {setting}: {what}\n    {remedy}");
             for c in line.chars() {
                 match c {

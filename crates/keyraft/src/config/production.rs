@@ -6,10 +6,10 @@ use url::Url;
 
 use super::{Config, PublicUrl, problem::Problem};
 
-/// Shortest password or secret of an administrator that is taken.
+/// The minimum length of an admin's password or client secret.
 const MIN_SECRET_CHARS: usize = 12;
 
-/// Words that make a password guessable when little else is in it.
+/// Words that make a password guessable if it contains little else.
 const WELL_KNOWN: [&str; 14] = [
     "admin",
     "administrator",
@@ -27,11 +27,11 @@ const WELL_KNOWN: [&str; 14] = [
     "123456",
 ];
 
-/// Notes everything that is unsafe outside development.
+/// Collects everything that is unsafe outside development.
 pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
     if config.hostname.strict && config.hostname.url.is_none() {
-        let what = "is not set: whoever sends a request could choose the issuer and the links in emails";
-        let remedy = "Set KEYRAFT_HOSTNAME (or KC_HOSTNAME, --hostname) to the public address, such as https://sso.example.com.";
+        let what = "is not set: any request could choose the issuer and the links in emails";
+        let remedy = "Set KEYRAFT_HOSTNAME (or KC_HOSTNAME, --hostname) to the public URL, such as https://sso.example.com.";
         let line = "KC_HOSTNAME: https://sso.example.com  # your public URL";
         problems.push(Problem::new("hostname.url", what, remedy).with_line(line));
     }
@@ -39,7 +39,7 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
     warnings.extend(risks(config).map(str::to_owned));
 }
 
-/// The protections that are switched off.
+/// Returns a warning for each protection that is switched off.
 fn risks(config: &Config) -> impl Iterator<Item = &'static str> {
     let (hostname, http, proxy) = (&config.hostname, &config.http, &config.proxy);
     let is_plain = |url: &Url| url.scheme() == "http" && !is_loopback_name(url.host_str());
@@ -82,9 +82,8 @@ fn risks(config: &Config) -> impl Iterator<Item = &'static str> {
 
 fn check_secrets(config: &Config, problems: &mut Vec<Problem>) {
     if config.general.master_key.is_empty() {
-        let what = "is not set: private keys and secrets would lie in the database unprotected";
-        let remedy = "Make one with `openssl rand -base64 32`, keep it apart from the database, and give it as \
-                      KEYRAFT_MASTER_KEY or in a file that KEYRAFT_MASTER_KEY_FILE names. Every node needs the same.";
+        let what = "is not set: private keys and secrets would be stored unencrypted in the database";
+        let remedy = "Generate one with `openssl rand -base64 32`, keep it apart from the database, and set it as KEYRAFT_MASTER_KEY or in a file that KEYRAFT_MASTER_KEY_FILE names. Every node needs the same key.";
         let line = "KEYRAFT_MASTER_KEY: \"<output of openssl rand -base64 32>\"";
         problems.push(Problem::new("master_key", what, remedy).with_line(line));
     }
@@ -96,7 +95,7 @@ fn check_secrets(config: &Config, problems: &mut Vec<Problem>) {
     for (setting, secret, name) in given {
         if let Some(why) = secret.as_ref().and_then(|secret| weakness(secret, name)) {
             let remedy = format!(
-                "Use at least {MIN_SECRET_CHARS} characters that nobody can guess, such as the output of `openssl rand -base64 18`."
+                "Use at least {MIN_SECRET_CHARS} random characters, such as the output of `openssl rand -base64 18`."
             );
             let variable = setting.to_ascii_uppercase().replace('.', "_");
             let line = format!("KEYRAFT_{variable}: \"<output of openssl rand -base64 18>\"");
@@ -105,21 +104,21 @@ fn check_secrets(config: &Config, problems: &mut Vec<Problem>) {
     }
 }
 
-/// Why a password of an administrator is refused, if it is.
+/// Returns the reason why an admin's password is rejected, if any.
 pub(crate) fn weakness(secret: &Secret, name: &str) -> Option<&'static str> {
     let text = secret.expose().to_lowercase();
     if text.chars().count() < MIN_SECRET_CHARS {
         return Some("is too short");
     }
     if text.contains(&name.to_lowercase()) && text.chars().count() < name.chars().count() + MIN_SECRET_CHARS {
-        return Some("is little more than the name it belongs to");
+        return Some("is too similar to its username or client ID");
     }
     let mut rest = text.clone();
     for word in WELL_KNOWN {
         rest = rest.replace(word, "");
     }
     let distinct: std::collections::BTreeSet<char> = rest.chars().collect();
-    (distinct.len() < 6).then_some("is made of well-known words or of few characters")
+    (distinct.len() < 6).then_some("consists of well-known words or too few distinct characters")
 }
 
 fn is_loopback_name(host: Option<&str>) -> bool {

@@ -1,4 +1,4 @@
-//! The proxy in front of this node, and what it is believed.
+//! Settings for the reverse proxy and for which of its headers are trusted.
 
 use keyraft_web::hostname::IpRange;
 
@@ -50,7 +50,7 @@ impl Proxy {
         self.headers.is_some() || self.protocol_enabled
     }
 
-    /// The addresses of trusted proxies.
+    /// Returns the IP ranges of trusted proxies.
     pub(crate) fn trusted(&self, mode: Mode) -> Vec<IpRange> {
         match (self.trusted_addresses.as_slice(), mode) {
             ([], Mode::Dev) => vec![IpRange::EVERYBODY],
@@ -60,7 +60,7 @@ impl Proxy {
     }
 }
 
-/// Which headers a proxy sets.
+/// The headers that a proxy sets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ProxyHeaders {
     /// RFC 7239: `Forwarded`.

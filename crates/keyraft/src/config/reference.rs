@@ -11,7 +11,7 @@ use super::{
 /// Width of the text in `keyraft config reference`.
 const WIDTH: usize = 96;
 
-/// Every setting with all that its doc comment says.
+/// Renders every setting with its full doc comment.
 pub(crate) fn reference() -> String {
     let mut out = String::from(
         "Each setting can be a flag, an environment variable, or a key in the TOML file named by\n\
@@ -33,7 +33,7 @@ pub(crate) fn reference() -> String {
     out
 }
 
-/// Every setting in Markdown, one table per section. `docs/configuration.md` contains this text.
+/// Renders every setting in Markdown, one table per section. `docs/configuration.md` contains this text.
 pub(crate) fn markdown() -> String {
     let tables = sections().map(|section| {
         let title = if section.name.is_empty() { "general" } else { section.name };
@@ -47,7 +47,7 @@ pub(crate) fn markdown() -> String {
     tables.join("\n")
 }
 
-/// The table row of one setting.
+/// Renders the table row of one setting.
 ///
 /// The last paragraph of a setting's doc comment is "Default …. Env …."; the paragraphs before it are the
 /// description.
@@ -64,7 +64,7 @@ fn row(field: &Field) -> String {
     format!("| `{}` | `{names}` | {default} | {description} |", field.key())
 }
 
-/// What each setting is and where it comes from; secrets stay hidden.
+/// Renders each setting's value and source, with secrets hidden.
 pub(crate) fn show(loaded: &Loaded) -> String {
     let config = &loaded.config;
     let values = &loaded.values;

@@ -1,4 +1,4 @@
-//! The table of settings: one macro makes the struct and its line in the table, so none can be forgotten.
+//! The table of settings. One macro generates both a section's struct and its table entry, so that they cannot diverge.
 //!
 //! The doc comments of the fields are the reference: `keyraft config reference` prints them, and a test
 //! checks that each one states its default and its environment name.
@@ -13,15 +13,15 @@ use super::{
 /// A part of the configuration: one table of the TOML file.
 #[derive(Debug)]
 pub(crate) struct Section {
-    /// Name of the table in the file; empty for the settings that stand outside any.
+    /// The name of the table in the file; empty for top-level settings.
     pub(crate) name: &'static str,
-    /// What the section is about, as its doc comment says it.
+    /// The section's doc comment, line by line.
     pub(crate) about: &'static [&'static str],
     /// Its settings, in order.
     pub(crate) fields: &'static [Field],
 }
 
-/// One setting, as the table knows it.
+/// The metadata of one setting.
 #[derive(Debug)]
 pub(crate) struct Field {
     /// The section's name.
@@ -40,50 +40,50 @@ pub(crate) struct Field {
     pub(crate) docs: &'static [&'static str],
     /// Whether the value is hidden and may come from a file of its own.
     pub(crate) secret: bool,
-    /// What the value has to look like.
+    /// A description of the expected value.
     pub(crate) expects: &'static str,
 }
 
 impl Field {
-    /// `section.name`, the setting's name in messages.
+    /// Returns `section.name`, the setting's name in messages.
     pub(crate) fn key(&self) -> String {
         if self.section.is_empty() { self.name.to_owned() } else { format!("{}.{}", self.section, self.name) }
     }
 
-    /// The environment name: `KEYRAFT_…`.
+    /// Returns the environment variable: `KEYRAFT_…`.
     pub(crate) fn variable(&self) -> String {
         format!("KEYRAFT_{}", self.env)
     }
 
-    /// The flag without its dashes: Keycloak's option name.
+    /// Returns the flag without its dashes, which is Keycloak's option name.
     pub(crate) fn flag(&self) -> String {
         self.env.to_ascii_lowercase().replace('_', "-")
     }
 
-    /// The variable that names a file with the secret, for one of Keycloak's variables.
+    /// Returns the variable that names a file with the secret, for one of Keycloak's variables.
     pub(crate) fn keycloak_file(&self, variable: &str) -> Option<String> {
         let is_keycloaks = variable.starts_with("KC_") || variable.starts_with("KEYCLOAK_");
         (self.secret && is_keycloaks).then(|| format!("{variable}_FILE"))
     }
 
-    /// The default that counts in `mode`.
+    /// Returns the default in `mode`.
     pub(crate) fn default_in(&self, mode: Mode) -> &'static str {
         if mode == Mode::Dev { self.dev_default } else { self.default }
     }
 
-    /// The doc comment as paragraphs of text.
+    /// Returns the doc comment as paragraphs of text.
     pub(crate) fn text(&self) -> String {
         joined(self.docs)
     }
 }
 
-/// Joins the lines of a doc comment; an empty line stays a paragraph's end.
+/// Joins the lines of a doc comment into paragraphs, which empty lines separate.
 pub(crate) fn joined(docs: &[&str]) -> String {
     let lines: Vec<&str> = docs.iter().map(|line| line.trim()).collect();
     lines.split(|line| line.is_empty()).map(|part| part.join(" ")).collect::<Vec<_>>().join("\n\n")
 }
 
-/// Reads one field, or notes why it cannot be read; then the default stands in until the problems are shown.
+/// Parses one field. On failure, records a problem and returns the default, so that reading can continue.
 pub(crate) fn read_field<T: Setting>(
     field: &Field,
     values: &Values,
@@ -107,7 +107,7 @@ pub(crate) struct Shown {
     pub(crate) field: &'static Field,
     /// Its value; secrets are hidden.
     pub(crate) text: String,
-    /// Where it comes from.
+    /// The value's source.
     pub(crate) origin: Origin,
 }
 
@@ -150,7 +150,7 @@ macro_rules! section {
                     }),+],
                 };
 
-            /// Reads the section, noting what cannot be read.
+            /// Reads the section and records the values that cannot be parsed.
             pub(crate) fn read(
                 values: &$crate::config::sources::Values,
                 mode: $crate::config::Mode,
@@ -165,7 +165,7 @@ macro_rules! section {
                 }
             }
 
-            /// What each setting is now and where it comes from.
+            /// Returns each setting's effective value and source.
             pub(crate) fn show(
                 &self,
                 values: &$crate::config::sources::Values,

@@ -1,7 +1,7 @@
-//! How one value is read from text and written back.
+//! Parses setting values from text and formats them back.
 //!
-//! Flags, the environment and the file all speak text; one parser per type keeps them alike. A value that
-//! cannot be read is never replaced by a default: the caller turns the refusal into a problem.
+//! Flags, the environment and the file all provide text, so one parser per type keeps them consistent. An invalid value
+//! never falls back to a default: the caller reports it as a problem.
 
 use std::{
     net::{IpAddr, SocketAddr, ToSocketAddrs as _},
@@ -17,7 +17,7 @@ use url::Url;
 pub(crate) trait Setting: Sized {
     /// Whether the text must be hidden, and may come from a file of its own (`…_file`).
     const SECRET: bool = false;
-    /// What the text should have been, as in "expects …".
+    /// A description of valid input, as in "expects …".
     const EXPECTS: &'static str;
 
     /// Reads `text`, which is trimmed and not empty (only [`Option`] and [`Vec`] see an empty one).
@@ -27,7 +27,7 @@ pub(crate) trait Setting: Sized {
     fn text(&self) -> String;
 }
 
-/// Settings whose `FromStr` and `Display` are what we want.
+/// Implements [`Setting`] with a type's `FromStr` and `Display`.
 macro_rules! plain_settings {
     ($($type:ty: $expects:literal),+ $(,)?) => {$(
         impl Setting for $type {
@@ -139,7 +139,7 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// As it was written.
+    /// Returns the network as it was written.
     pub(crate) fn as_str(&self) -> &str {
         &self.text
     }

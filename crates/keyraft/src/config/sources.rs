@@ -1,8 +1,8 @@
-//! Where values come from: flag over environment over file.
+//! Merges the sources of values: flags override the environment, which overrides the file.
 //!
-//! A later layer replaces an earlier one, and every value remembers where it was written, so that a message
-//! can name the place to mend. Within the environment `KEYRAFT_…` wins over Keycloak's name. Nothing is
-//! guessed: a name that is not known is a problem or, among Keycloak's, a warning. `keycloak.conf` is the weakest layer.
+//! A later layer replaces an earlier one, and every value records its origin, so that a message can say where to fix
+//! it. Within the environment, `KEYRAFT_…` overrides Keycloak's name. An unknown name is a problem or, among
+//! Keycloak's, a warning. `keycloak.conf` has the lowest precedence.
 
 #![expect(clippy::disallowed_methods, reason = "runs before anything is served")]
 
@@ -23,7 +23,7 @@ use super::{
 /// The maximum size of a configuration file or a file with a secret.
 const MAX_FILE: usize = 1 << 20;
 
-/// What a configuration is read from.
+/// The sources of a configuration.
 #[derive(Default)]
 pub(crate) struct Sources {
     /// Flags that were given: the setting's key and its text.
@@ -36,7 +36,7 @@ pub(crate) struct Sources {
     pub file: Option<PathBuf>,
 }
 
-/// Where a value was written.
+/// The origin of a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Origin {
     /// On the command line.
@@ -47,7 +47,7 @@ pub(crate) enum Origin {
     Property(String),
     /// In the file, with its line.
     File(PathBuf, usize),
-    /// Nowhere.
+    /// Not set; the default applies.
     Default,
 }
 
@@ -63,44 +63,44 @@ impl fmt::Display for Origin {
     }
 }
 
-/// A value as text, and where it was written.
+/// A value as text, with its origin.
 #[derive(Clone)]
 pub(crate) struct Value {
     /// The text as it was written.
     pub(crate) text: String,
-    /// Where.
+    /// The value's origin.
     pub(crate) origin: Origin,
 }
 
-/// Shows only where it comes from: the text may be a secret.
+/// Prints only the origin, because the text may be a secret.
 impl fmt::Debug for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "… from {}", self.origin)
     }
 }
 
-/// The values that were given, by key; the strongest layer has won already.
+/// The provided values by key, after precedence has been applied.
 #[derive(Debug, Default)]
 pub(crate) struct Values {
     by_key: BTreeMap<String, Value>,
-    /// Keycloak's options that set no setting, weakest layer first.
+    /// Keycloak's options that set no setting, lowest precedence first.
     pub(crate) ignored: Vec<Ignored>,
     /// Options whose `$` was taken literally although Keycloak would interpret it.
     pub(super) ambiguous: Vec<String>,
 }
 
 impl Values {
-    /// The value of `key`, unless it is left to its default.
+    /// Returns the value of `key`, unless it is left to its default.
     pub(crate) fn get(&self, key: &str) -> Option<&Value> {
         self.by_key.get(key)
     }
 
-    /// Where the value of `key` comes from.
+    /// Returns the origin of the value of `key`.
     pub(crate) fn origin(&self, key: &str) -> Origin {
         self.get(key).map_or(Origin::Default, |value| value.origin.clone())
     }
 
-    /// An empty text is the same as none: charts render empty variables for what is not set.
+    /// Sets a value. An empty string counts as unset, because Helm charts render unset variables as empty.
     pub(super) fn put(&mut self, field: &Field, text: String, origin: Origin) {
         if !text.trim().is_empty() {
             self.by_key.insert(field.key(), Value { text, origin });
@@ -108,7 +108,7 @@ impl Values {
     }
 }
 
-/// Reads all layers, weakest first.
+/// Reads all layers, lowest precedence first.
 pub(crate) fn gather(sources: &Sources, problems: &mut Vec<Problem>) -> Values {
     let (mut toml, mut conf) = (Values::default(), None);
     if let Some(path) = &sources.file
@@ -139,7 +139,7 @@ pub(crate) fn gather(sources: &Sources, problems: &mut Vec<Problem>) -> Values {
     values
 }
 
-/// The setting `keycloak_home`, which is needed before the layers are merged because it locates one of them.
+/// Returns the setting `keycloak_home`, which is needed before the layers are merged because it locates one of them.
 fn keycloak_home(sources: &Sources, toml: &Values) -> Option<PathBuf> {
     let flags = sources.flags.iter().filter(|(key, _)| key == "keycloak_home");
     let variables = sources.environment.iter().filter(|(name, _)| name == "KEYRAFT_KEYCLOAK_HOME");
@@ -157,10 +157,10 @@ fn is_keycloak_conf(path: &Path, text: &str) -> bool {
     path.extension().is_some_and(|extension| extension == "conf") && !text.lines().any(is_toml)
 }
 
-/// Reads a configuration file, or notes why it cannot be read.
+/// Reads a configuration file, or records why it cannot be read.
 pub(super) fn read_config_file(path: &Path, problems: &mut Vec<Problem>) -> Option<String> {
     let note = |error: &std::io::Error| {
-        let remedy = "Name a file that exists and that this process may read.";
+        let remedy = "Specify a file that exists and that this process can read.";
         problems.push(Problem::new(path.display().to_string(), format!("cannot be read: {error}"), remedy));
     };
     read_text(path).inspect_err(note).ok()
@@ -172,7 +172,7 @@ fn read_text(path: &Path) -> std::io::Result<String> {
     if text.len() > MAX_FILE { Err(std::io::Error::other("it is larger than 1 MiB")) } else { Ok(text) }
 }
 
-/// All settings.
+/// Returns all settings.
 pub(crate) fn fields() -> impl Iterator<Item = &'static Field> {
     sections().into_iter().flat_map(|section| section.fields)
 }
@@ -229,10 +229,10 @@ impl File<'_> {
             let mut known: Vec<String> = fields().map(Field::key).collect();
             known.extend(sections().iter().map(|section| section.name.to_owned()));
             let remedy = unknown::nearest(key, &known);
-            return problems.push(Problem::new(key, format!("{origin} is no setting"), remedy));
+            return problems.push(Problem::new(key, format!("{origin} is not a setting"), remedy));
         };
         let Some(text) = text_of(value) else {
-            let what = format!("{origin} is neither text, number, truth value nor a list of them");
+            let what = format!("{origin} is not a string, number, boolean or list of them");
             return problems.push(Problem::new(key, what, format!("It expects {}.", field.expects)));
         };
         if by_file && self.is_given_twice(field, &text, values, problems) {
@@ -253,7 +253,7 @@ impl File<'_> {
     ) -> bool {
         let twice = values.get(&field.key()).is_some() && !text.trim().is_empty();
         if twice {
-            let what = format!("is given in {} and in a file of its own", self.path.display());
+            let what = format!("is set both in {} and in a separate file", self.path.display());
             problems.push(Problem::new(field.key(), what, "Keep one of the two."));
         }
         twice
@@ -296,7 +296,7 @@ fn from_environment(environment: &[(String, String)], values: &mut Values, probl
     }
 }
 
-/// Reads a secret from a file of its own; the line break at its end does not belong to it.
+/// Reads a secret from its own file, without the trailing line break.
 pub(super) fn secret_file(
     key: &str,
     path: &str,
@@ -306,13 +306,17 @@ pub(super) fn secret_file(
     match read_text(Path::new(path.trim())) {
         Ok(text) if text.trim().is_empty() => {
             let what = format!("the file that {origin} names is empty: {path}");
-            problems.push(Problem::new(key, what, "Put the secret into it, alone."));
+            problems.push(Problem::new(key, what, "Put only the secret into it."));
             None
         }
         Ok(text) => Some(text.trim_end_matches(['\r', '\n']).to_owned()),
         Err(error) => {
             let what = format!("the file that {origin} names cannot be read: {path}: {error}");
-            problems.push(Problem::new(key, what, "Name a file that exists and that this process may read."));
+            problems.push(Problem::new(
+                key,
+                what,
+                "Specify a file that exists and that this process can read.",
+            ));
             None
         }
     }

@@ -1,4 +1,4 @@
-//! The configuration as a whole: precedence, unknown names, the reference, what `start` refuses.
+//! Tests the configuration as a whole: precedence, unknown names, the reference, and the checks of `start`.
 
 #![expect(clippy::disallowed_methods, reason = "tests write files of their own")]
 
@@ -15,7 +15,7 @@ pub(super) fn environment(list: &[(&str, &str)]) -> Sources {
     Sources { environment: pairs(list), ..Sources::default() }
 }
 
-/// A TOML file of its own in a folder of its own.
+/// A temporary TOML file.
 pub(super) struct File(pub(super) std::path::PathBuf);
 
 impl File {
@@ -102,7 +102,7 @@ fn a_secret_may_lie_in_a_file_of_its_own_but_not_in_two_places() {
     assert_eq!(password(&[("KEYRAFT_DB_PASSWORD_FILE", &path)]), (Some("s3cret-from-a-file".to_owned()), 0));
     assert_eq!(password(&[("KEYRAFT_DB_PASSWORD_FILE", &path), ("KEYRAFT_DB_PASSWORD", "x")]).1, 1);
     assert_eq!(password(&[("KEYRAFT_DB_PASSWORD_FILE", "/nowhere/at/all")]).1, 1);
-    // The file layer knows the key as well.
+    // The TOML file supports the `_file` key as well.
     let file = File::new("secret-toml", &format!("[db]\npassword_file = {path:?}\n"));
     let loaded = Config::read(Mode::Dev, &Sources { file: Some(file.0.clone()), ..Sources::default() });
     assert!(loaded.config.database.password.is_some_and(|secret| secret.matches("s3cret-from-a-file")));
@@ -163,7 +163,7 @@ fn start_without_settings_names_all_that_is_missing_at_once() {
     assert!(problems.iter().all(|problem| problem.remedy.len() > 20), "{problems:?}");
 }
 
-/// A set-up behind a proxy that `start` takes.
+/// A configuration behind a proxy that `start` accepts.
 const SAFE: [(&str, &str); 5] = [
     ("KC_HOSTNAME", "https://sso.example.com"),
     ("KC_HTTP_ENABLED", "true"),
@@ -238,7 +238,7 @@ fn a_refused_start_lists_every_line_to_add() {
     assert_eq!(variables, ["KEYRAFT_MASTER_KEY", "KC_DB_TLS_MODE"]);
 }
 
-/// A safe set-up of a node of three.
+/// A safe configuration of one node of three.
 const CLUSTERED: [(&str, &str); 4] = [
     ("KC_DB_URL", "postgres://keyraft@db/keyraft?sslmode=verify-full"),
     ("KEYRAFT_CLUSTER_EXPECT", "3"),

@@ -72,7 +72,7 @@ impl Truststore {
 impl Trusted {
     fn add(&mut self, path: &Path, depth: usize) {
         if let Err(error) = self.try_add(path, depth) {
-            let remedy = "Name readable files with CA certificates in PEM, or folders of them.";
+            let remedy = "Specify readable files with CA certificates in PEM, or folders of them.";
             self.problems.push(Problem::new(
                 "truststore.paths",
                 format!("{}: {error}", path.display()),

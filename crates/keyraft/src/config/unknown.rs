@@ -1,4 +1,4 @@
-//! Names that are no setting: a slip of the pen must not pass for a setting that was taken.
+//! Detects unknown setting names, so that a typo is not silently ignored.
 //!
 //! An unknown `KEYRAFT_…` is an error that names the nearest known one. For `KC_…`, see [`super::keycloak`].
 
@@ -9,21 +9,21 @@ use super::{problem::Problem, section::Field, sources::fields};
 /// Variables that the command line reads itself.
 const OWN: [&str; 1] = ["KEYRAFT_CONFIG_FILE"];
 
-/// Variables of tests and of the build; a server that is shipped does not look at them.
+/// Variables of tests and of the build, which a released server does not read.
 const FOREIGN: [&str; 1] = ["KEYRAFT_TEST_"];
 
-/// Notes every variable that looks like a setting and is none.
+/// Reports every `KEYRAFT_` variable that is not a setting.
 pub(crate) fn check_environment(environment: &[(String, String)], problems: &mut Vec<Problem>) {
     let own = own_names();
     for (name, text) in environment {
         let foreign = FOREIGN.iter().any(|prefix| name.starts_with(prefix));
         if name.starts_with("KEYRAFT_") && !own.contains(name) && !foreign && !is_service_link(name, text) {
-            problems.push(Problem::new(name.clone(), "is no setting", nearest(name, &own)));
+            problems.push(Problem::new(name.clone(), "is not a setting", nearest(name, &own)));
         }
     }
 }
 
-/// "Did you mean …?" with the nearest of `known`.
+/// Returns a "Did you mean …?" hint with the closest name in `known`.
 pub(crate) fn nearest(name: &str, known: &[String]) -> String {
     let closest = known.iter().min_by_key(|known| damerau_levenshtein(name, known));
     match closest {
@@ -34,8 +34,8 @@ pub(crate) fn nearest(name: &str, known: &[String]) -> String {
     }
 }
 
-/// Whether Kubernetes has put this variable there: for a Service named `keyraft-http` every pod of its
-/// namespace gets `KEYRAFT_HTTP_PORT=tcp://…`, which is no setting.
+/// Whether Kubernetes injected this variable. For a Service named `keyraft-http`, every pod in its namespace gets
+/// `KEYRAFT_HTTP_PORT=tcp://…`, which is not a setting.
 pub(crate) fn is_service_link(name: &str, text: &str) -> bool {
     let link = text.starts_with("tcp://") || text.starts_with("udp://") || text.starts_with("sctp://");
     let part = ["_TCP", "_UDP", "_SCTP"].iter().any(|protocol| {

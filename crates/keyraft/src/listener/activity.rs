@@ -30,7 +30,7 @@ pub(super) struct Activity {
 
 #[derive(Debug)]
 struct State {
-    /// When the connection times out, unless a request is being handled.
+    /// The time at which the connection times out, unless a request is being handled.
     deadline: Instant,
     /// The number of requests being handled.
     requests: usize,
@@ -148,7 +148,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Metered<S> {
 mod tests {
     use super::*;
 
-    /// A connection whose first request is already overdue.
+    /// Returns a connection whose first request is already overdue.
     fn overdue() -> Activity {
         let idle = Duration::from_hours(1);
         Activity::new(Timeouts { first_request: Duration::ZERO, idle, body: idle })

@@ -1,8 +1,8 @@
-//! A request's body that is heard out after its answer.
+//! Drains the rest of a request body after its response was sent.
 //!
-//! On HTTP/2 an answer that came before all of its request was read is followed by a reset of the stream
-//! (RFC 9113 §8.1). The reset says "no error", and clients throw the answer away all the same. So what still
-//! comes is read and dropped, within limits; then the stream ends as others do.
+//! On HTTP/2, a response that is sent before its request was fully read is followed by a stream reset (RFC 9113 §8.1).
+//! Clients discard the response even though the reset says `NO_ERROR`. The rest of the body is therefore read and
+//! discarded, within limits, so that the stream ends normally.
 
 use std::{
     pin::Pin,
@@ -14,12 +14,12 @@ use http_body_util::BodyExt as _;
 use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
 use tokio::runtime::Handle;
 
-/// Most bytes that are read and thrown away: as many as the largest import has.
+/// The maximum number of bytes to discard: the size of the largest import.
 const MOST: usize = 64 << 20;
-/// Longest time of it.
+/// The maximum time to spend draining.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The body; whoever is served may leave it at any point.
+/// A request body that is drained on drop, so that a handler may stop reading at any point.
 #[derive(Debug)]
 pub(super) struct Drained {
     body: Option<Incoming>,

@@ -1,4 +1,4 @@
-//! How far a connection's requests were read, and how slowly their bodies may come.
+//! Tracks whether a connection's requests were fully read, and enforces a minimum rate for their bodies.
 
 use std::{
     future::Future as _,
@@ -14,10 +14,10 @@ use std::{
 use hyper::body::{Body, Bytes, Frame, SizeHint};
 use tokio::time::{Instant, Sleep};
 
-/// Bytes in a second. Slower bodies are those of callers who want to occupy connections.
+/// The minimum body rate in bytes per second. Prevents slow-body attacks that tie up connections.
 const MIN_RATE: usize = 500;
 
-/// Whether everything that a connection has brought belongs to a request that was read to its end.
+/// A flag for whether all bytes received on a connection belong to fully read requests.
 #[derive(Clone, Debug)]
 pub(super) struct Exchange(Arc<AtomicBool>);
 
@@ -28,28 +28,28 @@ impl Default for Exchange {
 }
 
 impl Exchange {
-    /// Bytes came.
+    /// Records that bytes arrived.
     pub(super) fn begin(&self) {
         self.0.store(false, Ordering::Relaxed);
     }
 
-    /// A request was read to its end.
+    /// Records that a request was fully read.
     fn settle(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    /// Whether nothing is left that the other side may still be sending.
+    /// Whether the client has no request data left to send.
     pub(super) fn is_settled(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }
 
-/// A request's body that must keep coming, and that tells the exchange when it ended.
+/// A request body with a minimum rate, which notifies the [`Exchange`] when it ends.
 #[derive(Debug)]
 pub(super) struct Paced<B> {
     body: B,
     exchange: Exchange,
-    /// How long the body may pause, or fall behind [`MIN_RATE`].
+    /// The time for which the body may pause, or fall behind [`MIN_RATE`].
     timeout: Duration,
     began: Instant,
     last_frame: Instant,
@@ -57,13 +57,13 @@ pub(super) struct Paced<B> {
     patience: Option<Pin<Box<Sleep>>>,
 }
 
-/// The body came too slowly.
+/// The error for a body that arrives too slowly.
 #[derive(Debug, thiserror::Error)]
 #[error("the body took too long")]
 struct TooSlow;
 
 impl<B: Body<Data = Bytes> + Unpin> Paced<B> {
-    /// The body of a request that has just begun.
+    /// Wraps the body of a request that has just started.
     pub(super) fn new(body: B, exchange: Exchange, timeout: Duration) -> Self {
         if body.is_end_stream() {
             exchange.settle();
@@ -77,7 +77,7 @@ impl<B: Body<Data = Bytes> + Unpin> Paced<B> {
         at_min_rate.min(self.last_frame) + self.timeout
     }
 
-    /// Ready once the caller took too long.
+    /// Returns ready once the body's deadline has passed.
     fn poll_too_slow(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let deadline = self.deadline();
         let patience = self.patience.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(deadline)));

@@ -1,8 +1,8 @@
-//! A stream that closes as a conversation ends: it says that it is done, hears the other side out, then hangs up.
+//! Implements a lingering close: shuts down the write half, discards the remaining input, then closes.
 //!
-//! A request may be refused before all of it was read. Closing then makes the kernel reset the connection over
-//! the bytes that nobody read, and the reset destroys the answer on its way (RFC 9112 §9.6). So the stream ends
-//! its own half first and throws away what still comes, within limits.
+//! A request may be rejected before it was fully read. Closing then makes the kernel reset the connection because of
+//! the unread bytes, and the reset destroys the response in transit (RFC 9112 §9.6). The stream therefore closes its
+//! write half first and discards further input, within limits.
 
 use std::{
     future::Future as _,
@@ -19,22 +19,22 @@ use tokio::{
 
 use super::exchange::Exchange;
 
-/// How long the other side is heard out.
+/// The limits of a lingering close.
 #[derive(Clone, Copy, Debug)]
 struct Limits {
-    /// Most bytes that are read and thrown away.
+    /// The maximum number of bytes to discard.
     bytes: usize,
-    /// Longest time of it.
+    /// The maximum total time.
     time: Duration,
-    /// Longest silence in between.
+    /// The maximum time without input.
     silence: Duration,
 }
 
-/// As many bytes as the largest import has.
+/// The byte limit is the size of the largest import.
 const LIMITS: Limits =
     Limits { bytes: 64 << 20, time: Duration::from_secs(10), silence: Duration::from_secs(2) };
 
-/// A stream whose shutdown waits for the other side's.
+/// A stream whose shutdown waits for the peer's.
 #[derive(Debug)]
 pub(super) struct Lingering<S> {
     stream: S,
@@ -50,7 +50,7 @@ enum End {
     Over,
 }
 
-/// The other side is being heard out.
+/// The state of discarding the peer's remaining input.
 #[derive(Debug)]
 struct HearingOut {
     limits: Limits,
@@ -60,7 +60,7 @@ struct HearingOut {
 }
 
 impl<S> Lingering<S> {
-    /// Wraps a stream. `exchange` tells at its end whether there is anything to wait for.
+    /// Wraps a stream. At shutdown, `exchange` indicates whether more input is expected.
     pub(super) fn new(stream: S, exchange: Exchange) -> Self {
         Self { stream, exchange, limits: LIMITS, end: End::NotYet }
     }
@@ -72,7 +72,7 @@ impl HearingOut {
         Self { limits, began: Instant::now(), silence, bytes: 0 }
     }
 
-    /// Ready when the other side is done, or a limit is reached.
+    /// Returns ready when the peer has closed its half or a limit is reached.
     fn poll(&mut self, mut stream: Pin<&mut impl AsyncRead>, cx: &mut Context<'_>) -> Poll<()> {
         let mut waste = [0; 8 * 1_024];
         loop {

@@ -1,7 +1,7 @@
-//! Counts and times of requests, under Keycloak's names: `http_server_requests_seconds` with method, outcome,
+//! Records request counts and durations under Keycloak's names: `http_server_requests_seconds` with method, outcome,
 //! status and uri, and `http_server_active_requests`.
 //!
-//! The `uri` is the route's pattern, never what was asked: a stranger's paths must not make new series.
+//! The `uri` is the route's pattern, never the requested path, so that callers cannot create unbounded series.
 
 use std::{
     cell::RefCell,
@@ -31,7 +31,7 @@ pub(super) fn describe() {
     describe_gauge!(ACTIVE, "Requests being answered now.");
 }
 
-/// Measures what lies below it; put it around a router with `tower::layer::layer_fn`.
+/// A service that measures its inner route. Apply it to a router with `tower::layer::layer_fn`.
 #[derive(Clone)]
 pub(crate) struct Measured(Route);
 
@@ -68,7 +68,7 @@ impl Service<Request> for Measured {
 fn record(method: &'static str, uri: &str, status: StatusCode, began: Instant) {
     type OfRoute = Vec<(&'static str, StatusCode, Histogram)>;
     thread_local! {
-        /// Series that this thread has looked up: the recorder wants their labels made anew and a lock for that.
+        /// The series that this thread has looked up. A lookup in the recorder allocates the labels and takes a lock.
         static KNOWN: RefCell<HashMap<String, OfRoute, Hashing>> = RefCell::default();
     }
     KNOWN.with_borrow_mut(|known| {
@@ -92,10 +92,10 @@ fn series(method: &'static str, uri: &str, status: StatusCode) -> Histogram {
     histogram!(REQUESTS, labels)
 }
 
-/// A request in progress; dropped also when the caller hangs up midway.
+/// A guard for a request in progress. It is also dropped when the client disconnects early.
 struct Active;
 
-/// Looked up once: the recorder is there before the first request.
+/// The gauge, looked up once. The recorder is installed before the first request.
 static IN_PROGRESS: LazyLock<Gauge> = LazyLock::new(|| gauge!(ACTIVE));
 
 impl Active {
@@ -111,7 +111,7 @@ impl Drop for Active {
     }
 }
 
-/// A method that a stranger invented makes no series of its own.
+/// Returns the method's label. Nonstandard methods share one label, so that callers cannot create series.
 pub(super) fn method_name(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",

@@ -1,6 +1,6 @@
-//! Figures of the process itself, read from `/proc` when somebody asks. Elsewhere than on Linux they are absent.
+//! Process metrics, read from `/proc` at each scrape. They are available only on Linux.
 
-#![expect(clippy::disallowed_methods, reason = "the kernel answers for /proc from memory")]
+#![expect(clippy::disallowed_methods, reason = "the kernel serves /proc from memory")]
 
 use std::fs;
 
@@ -34,7 +34,8 @@ fn resident_kib(status: &str) -> Option<u32> {
     line.split_whitespace().next()?.parse().ok()
 }
 
-/// User and system time; the name before them may hold blanks, so counting starts behind its bracket.
+/// Returns user plus system time. The process name may contain spaces, so fields are counted from its closing
+/// parenthesis.
 fn cpu_ticks(stat: &str) -> Option<f64> {
     let mut fields = stat.rsplit_once(')')?.1.split_whitespace().skip(11);
     let user: f64 = fields.next()?.parse().ok()?;

@@ -1,7 +1,7 @@
-//! Log lines for people.
+//! Formats human-readable log lines.
 //!
-//! Whatever a caller sends may end up in a log line, so every control character of it is escaped: otherwise a
-//! line break in a user name forges a line, and an escape sequence rewrites the reader's terminal.
+//! Prevents log injection: any request data may end up in a log line, so every control character is escaped. Otherwise
+//! a line break in a username would forge a line, and an escape sequence could rewrite the reader's terminal.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ use tracing_subscriber::{
     registry::LookupSpan,
 };
 
-/// One event, one line: time, level, part, spans with their fields, message and fields.
+/// The format with one line per event: time, level, target, spans with their fields, message and fields.
 pub(super) struct Text {
     /// Whether the level is coloured.
     pub(super) colours: bool,
@@ -68,7 +68,7 @@ fn colour(level: Level) -> u8 {
     }
 }
 
-/// Writes `text` with control characters, and those that turn the reading direction, spelled out.
+/// Writes `text` with control characters and bidirectional overrides escaped.
 fn write_escaped(out: &mut impl fmt::Write, text: &str) -> fmt::Result {
     let turns =
         |c: char| matches!(c, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');

@@ -1,7 +1,7 @@
-//! `CONFIGURE_TOTP`: an authenticator app is set up, and proves it by a first code.
+//! `CONFIGURE_TOTP`: sets up an authenticator app and confirms it with a first OTP.
 //!
-//! The secret is made from this tab and this user ([`crate::auth_session::Sealing::otp_secret`]): the page shows
-//! the same one however often it is loaded, and what the form says it is counts for nothing.
+//! The secret is derived from the tab and the user ([`crate::auth_session::Sealing::otp_secret`]), so every reload
+//! shows the same one, and the secret in the submitted form is ignored.
 
 use std::sync::Arc;
 
@@ -17,20 +17,20 @@ use keyraft_web::Fields;
 use super::{Done, end_others};
 use crate::{journey::Journey, view::Notice};
 
-/// How long a set-up is remembered, so that its form, sent twice, makes one credential.
+/// The time for which a setup is remembered, so that submitting the form twice creates one credential.
 const REMEMBERED: DurationMs = DurationMs::from_secs(43_200);
 
-/// The longest name of a device.
+/// The maximum length of a device label.
 const MAX_LABEL: usize = 255;
 
-/// The credential that this page is about, under the realm's policy.
+/// Returns the credential that this page offers, under the realm's OTP policy.
 pub(crate) fn offered(journey: &Journey, user: &UserRecord) -> Result<Otp, Error> {
     let secret = journey.otp_secret(&user.user.id);
     Otp::new(parameters(&journey.browser.realm.realm), secret)
         .map_err(|error| Error::Invalid { field: "otpPolicy".into(), rule: error.to_string() })
 }
 
-/// The realm's policy for new codes.
+/// Returns the realm's parameters for new OTP credentials.
 fn parameters(realm: &Realm) -> OtpParameters {
     let is_hotp = realm.otp_policy_type == "hotp";
     let number = |number: i64, default: u64| u64::try_from(number).ok().filter(|n| *n > 0).unwrap_or(default);
@@ -48,7 +48,7 @@ fn parameters(realm: &Realm) -> OtpParameters {
     }
 }
 
-/// What its events say.
+/// The details of its events.
 const TOLD: [(&str, &str); 2] =
     [("credential_type", credential_type::OTP), ("custom_required_action", action_id::CONFIGURE_TOTP)];
 
@@ -93,7 +93,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
         ..Credential::default()
     };
     if otp.parameters().sub_type == OtpKind::Totp {
-        // Whoever saw the first code typed must not sign in with it.
+        // Prevents replay of the first OTP at login.
         journey.core().take_otp_step(&realm, user, &credential, &otp, matched).await?;
     }
     journey.core().add_credential(&realm, &user.user.id, &credential).await?;
@@ -109,7 +109,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
     Ok(Done::Yes)
 }
 
-/// What an authenticator app reads from the picture (`otpauth:`, Google's key URI format).
+/// Returns the `otpauth:` URI for the QR code, in Google's key URI format.
 pub(crate) fn uri(otp: &Otp, issuer: &str, username: &str) -> String {
     use keyraft_web::extract::query_value as escape;
     let parameters = otp.parameters();

@@ -16,7 +16,7 @@ use crate::{
     },
 };
 
-/// The page of a required action.
+/// Renders the page of a required action.
 pub(crate) fn page(journey: &Journey, action: Action, notice: &Notice) -> Response {
     let Some(user) = &journey.user else {
         return error(journey, StatusCode::BAD_REQUEST, "sessionNotActiveMessage");
@@ -90,7 +90,7 @@ fn configure_totp(journey: &Journey, user: &UserRecord, notice: &Notice) -> Resp
     Page::new(&page, &t).into_response()
 }
 
-/// A key in groups of four, as people copy it.
+/// Formats a key in groups of four for manual entry.
 fn grouped(key: &str) -> String {
     let letters: Vec<char> = key.chars().collect();
     letters.chunks(4).map(String::from_iter).collect::<Vec<_>>().join(" ")
@@ -124,7 +124,7 @@ fn update_password(journey: &Journey, user: &UserRecord, notice: &Notice) -> Res
             };
             Some(layout::Notice::new(layout::Tone::Error, text).id(id))
         }
-        // Who asked for it himself is not told that he must.
+        // A voluntary change needs no "you must change your password" warning.
         _ if may_cancel || journey.tab.link.is_some() => None,
         _ => Some(layout::Notice::new(layout::Tone::Warning, t.get("updatePasswordMessage"))),
     };
@@ -169,7 +169,7 @@ fn update_profile(journey: &Journey, action: Action, user: &UserRecord, notice: 
     Page::new(&page, &t).into_response()
 }
 
-/// The fields of the profile that its owner sees; his name only where he may choose it.
+/// Returns the profile fields that the user may view. The username is included only if it is editable.
 pub(crate) fn profile_fields(
     journey: &Journey,
     t: &Messages,

@@ -1,4 +1,4 @@
-//! `TERMS_AND_CONDITIONS`: read and accepted, or not.
+//! `TERMS_AND_CONDITIONS`: the user accepts or declines the terms.
 
 use keyraft_core::{Error, UserRecord};
 use keyraft_model::{EventType, action_id, user_attribute};
@@ -7,7 +7,7 @@ use keyraft_web::Fields;
 use super::Done;
 use crate::{journey::Journey, protocol::Refused, view::Notice};
 
-/// What its events say.
+/// The details of its events.
 const TOLD: [(&str, &str); 1] = [("custom_required_action", action_id::TERMS_AND_CONDITIONS)];
 
 pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fields) -> Result<Done, Error> {

@@ -1,4 +1,4 @@
-//! `UPDATE_PASSWORD`: a new password under the realm's policy.
+//! `UPDATE_PASSWORD`: sets a new password under the realm's policy.
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{Error, UserRecord};
@@ -9,10 +9,10 @@ use keyraft_web::Fields;
 use super::{Done, end_others};
 use crate::{journey::Journey, view::Notice};
 
-/// How long the same form is remembered, so that a copy of it changes nothing again.
+/// The time for which a form is remembered, so that replaying it changes nothing.
 const REMEMBERED: DurationMs = DurationMs::from_secs(43_200);
 
-/// What its events say.
+/// The details of its events.
 const TOLD: [(&str, &str); 2] =
     [("credential_type", credential_type::PASSWORD), ("custom_required_action", action_id::UPDATE_PASSWORD)];
 
@@ -22,7 +22,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
         journey.credential_event(EventType::UpdatePassword, Some("password_missing"), &TOLD);
         return Ok(Done::Again(Notice::Field("password-new", "missingPasswordMessage".into(), Vec::new())));
     }
-    // Our page asks once; scripts that fill in Keycloak's second field must have it right.
+    // Our page has no confirmation field, but if a script posts Keycloak's, it must match.
     if form.get("password-confirm").is_some_and(|again| again != new) {
         journey.credential_event(EventType::UpdatePassword, Some("password_confirm_error"), &TOLD);
         return Ok(Done::Again(Notice::Field(

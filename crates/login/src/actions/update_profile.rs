@@ -1,4 +1,4 @@
-//! `UPDATE_PROFILE` and `VERIFY_PROFILE`: what the realm's user profile asks of a person.
+//! `UPDATE_PROFILE` and `VERIFY_PROFILE`: collect the attributes that the realm's user profile requires.
 
 use keyraft_core::{
     Error, UserRecord,
@@ -10,7 +10,7 @@ use keyraft_web::Fields;
 use super::Done;
 use crate::{journey::Journey, view::Notice};
 
-/// What is missing or wrong in a user's profile, as he himself would be told.
+/// Returns the validation errors of a user's profile, from the user's point of view.
 pub(super) fn faults(journey: &Journey, user: &UserRecord) -> Vec<Fault> {
     let values = user_profile::values_of(&user.user);
     check(journey, user, &values).err().unwrap_or_default()
@@ -27,7 +27,7 @@ fn check(
     realm.profile().check(&Change {
         editor: Editor::User,
         stored: Some(&stored),
-        given,
+        submitted: given,
         username_editable: realm.realm.edit_username_allowed,
         email_as_username: realm.realm.registration_email_as_username,
         scopes: &scopes,
@@ -69,7 +69,7 @@ pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fiel
 
 const ACTION: &str = "UPDATE_PROFILE";
 
-/// What a form means: what it did not carry stays as it is stored, what is not in the profile is not taken from it.
+/// Merges the form into the stored attributes. Omitted attributes are kept, and fields outside the profile are ignored.
 fn typed(profile: &UserProfile, stored: &MultiAttributes, form: &Fields) -> MultiAttributes {
     let mut given = stored.clone();
     for attribute in profile.attributes().filter(|attribute| attribute.may_edit(Editor::User)) {

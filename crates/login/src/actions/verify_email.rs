@@ -1,7 +1,6 @@
-//! `VERIFY_EMAIL`: a link is mailed to the address, and followed.
+//! `VERIFY_EMAIL`: emails a verification link.
 //!
-//! The mail is sent when the page is first shown; shown again, it sends nothing. Who waits long enough may have
-//! it sent again.
+//! The email is sent when the page is first shown, not on reloads. It can be resent after a cooldown.
 
 use axum::response::Response;
 use http::StatusCode;
@@ -17,18 +16,18 @@ use crate::{
     view::{self, Notice},
 };
 
-/// Sends the mail where it was not sent before; the inner error is the answer to give instead of the page.
+/// Sends the email unless it was already sent. The inner error is the response to send instead of the page.
 pub(super) async fn prepare(
     journey: &mut Journey,
     user: &UserRecord,
 ) -> Result<Result<(), Box<Response>>, Error> {
     let address = user.user.email.clone().unwrap_or_default();
     if address.is_empty() {
-        // Nothing can be sent: a profile without an address is asked for before this, where the realm wants one.
+        // There is no email address. If the profile requires one, an earlier action has asked for it.
         let page = view::error(journey, StatusCode::BAD_REQUEST, "invalidEmailMessage");
         return Ok(Err(Box::new(page)));
     }
-    // Who asked for it himself is asked before a mail goes out.
+    // For an application-initiated action, the user confirms before the email is sent.
     let is_sent = journey.tab.mailed.as_ref().is_some_and(|mailed| mailed.to == address);
     if is_sent || super::is_cancellable(journey, super::Action::VerifyEmail, user) {
         return Ok(Ok(()));
@@ -36,7 +35,7 @@ pub(super) async fn prepare(
     send(journey, user, address).await
 }
 
-/// The form: send it, or send it again.
+/// Handles the form, which sends or resends the email.
 pub(super) async fn submit(journey: &mut Journey, user: &UserRecord) -> Result<Done, Error> {
     let address = user.user.email.clone().unwrap_or_default();
     if let Some(mailed) = journey.tab.mailed.as_ref().filter(|mailed| mailed.to == address) {

@@ -1,4 +1,4 @@
-//! `reset-credentials-choose-user`: asks whose password is forgotten, and emails the link.
+//! `reset-credentials-choose-user`: prompts for the username and emails the reset link.
 //!
 //! The response and its timing are the same whether or not the account exists. For that reason the email is sent after
 //! the response, and every step that depends on the user runs only when the link is opened (`action_link.rs`).

@@ -54,7 +54,7 @@ pub(super) async fn verify(
     let ip = journey.browser.origin.client_ip.to_string();
     let realm = Arc::clone(&journey.browser.realm);
     let before = std::mem::take(&mut journey.attempt);
-    if let Proof::Right(attempt) =
+    if let Proof::Valid(attempt) =
         journey.core().check_otp(&realm, &user, (chosen, code), &ip, before).await?
     {
         // The Raft log decides last whether the OTP was used before. If it was, no progress may reach the browser.

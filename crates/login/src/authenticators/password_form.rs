@@ -54,12 +54,12 @@ pub(super) async fn check(
     let (realm, name) = (Arc::clone(&journey.browser.realm), &journey.tab.attempted);
     let proof = journey.core().check_password(&realm, user.as_deref(), name, password, &ip).await;
     let error = match proof {
-        Ok(Proof::Right(attempt)) => {
+        Ok(Proof::Valid(attempt)) => {
             journey.attempt = attempt;
             None
         }
-        Ok(Proof::Wrong) if user.is_none() => Some("user_not_found"),
-        Ok(Proof::Wrong) => Some("invalid_user_credentials"),
+        Ok(Proof::Invalid) if user.is_none() => Some("user_not_found"),
+        Ok(Proof::Invalid) => Some("invalid_user_credentials"),
         Ok(Proof::Locked) => Some("user_temporarily_disabled"),
         Err(Error::Invalid { .. }) => {
             return Ok(Some(view::error(journey, StatusCode::BAD_REQUEST, "credentialNotSupported")));

@@ -90,12 +90,12 @@ pub(super) async fn verify(
     };
     let made = match core.register(&realm, values, first_password, &ip, invitation.as_ref()).await {
         Ok(user) => user,
-        // It was used or taken back while he typed.
+        // The invitation was used or revoked while the user filled in the form.
         Err(Error::NotFound(_)) => {
             journey.invited = None;
             return Ok(None);
         }
-        // Somebody was faster, or this form was sent twice.
+        // A concurrent registration won, or this form was submitted twice.
         Err(Error::Conflict { what, .. }) => {
             let taken = match what {
                 "email" => fault("email", "emailExistsMessage"),
@@ -123,7 +123,7 @@ pub(super) async fn verify(
     Ok(None)
 }
 
-/// The attributes that the form carries; others than the profile's are not taken from it.
+/// Returns the attributes in the form, ignoring fields outside the user profile.
 fn typed(journey: &Journey, form: &Fields) -> MultiAttributes {
     use keyraft_core::user_profile::Editor;
     let realm = &journey.browser.realm;
@@ -151,7 +151,7 @@ async fn password_fault(
     if password.is_empty() {
         return Some(fault("password", "missingPasswordMessage"));
     }
-    // Our page asks once; scripts that fill in Keycloak's second field must have it right.
+    // Our page has no confirmation field, but if a script posts Keycloak's, it must match.
     if form.get("password-confirm").is_some_and(|again| again != password) {
         return Some(fault("password-confirm", "invalidPasswordConfirmMessage"));
     }
@@ -162,7 +162,7 @@ async fn password_fault(
     Some(Fault { field: "password".into(), message: violation.key.into(), params })
 }
 
-/// The details of a registration's events.
+/// Returns the details of a registration's events.
 fn told(given: &MultiAttributes) -> Vec<(&'static str, String)> {
     let names = [
         ("username", "username"),

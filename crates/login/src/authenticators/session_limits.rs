@@ -55,7 +55,7 @@ pub struct LimitedLogin<'a> {
 }
 
 impl LimitedLogin<'_> {
-    /// The refusal of a limit that denies new sessions and is reached.
+    /// Returns the failure for a reached limit that denies new sessions.
     ///
     /// # Errors
     /// [`Error::Unavailable`].

@@ -1,4 +1,4 @@
-//! The answers of a login: its pages, the way back to the client, and the events of both.
+//! The responses of a login: pages, error redirects to the client, and their events.
 
 use axum::response::Response;
 use http::StatusCode;
@@ -15,14 +15,14 @@ use crate::{
 };
 
 impl Journey {
-    /// 302 to the page of a required action or of consent.
+    /// Redirects to the page of a required action or to the consent page.
     pub(super) fn go_to(&mut self, execution: &str) -> Response {
         self.keep_tab();
         let url = self.url("required-action", Some(execution), false);
         self.with_cookies(redirect(StatusCode::FOUND, &url))
     }
 
-    /// The page of an execution that asks the person.
+    /// Shows the page of an execution that prompts the user.
     pub(crate) async fn page(&mut self, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
         self.load_credentials().await?;
         self.keep_tab();
@@ -30,9 +30,9 @@ impl Journey {
         Ok(self.with_cookies(response))
     }
 
-    /// The page of a required action that is due.
+    /// Shows the page of a due required action.
     pub(crate) fn action_page(&mut self, action: Action, notice: &Notice) -> Response {
-        // A mail has a lifespan of its own.
+        // A verification email has its own lifespan.
         self.tab.shown = (action != Action::VerifyEmail).then_some(self.now);
         if self.request.action.is_some() && !self.needs_fresh_proof() {
             self.tab.recent = self.continued().map(|identity| identity.session.sid.clone());
@@ -41,10 +41,10 @@ impl Journey {
         self.with_cookies(actions::page(self, action, notice))
     }
 
-    /// Tells the client why there is no outcome.
+    /// Ends the login and reports the reason to the client.
     pub(crate) async fn tell(&self, why: Refused) -> Response {
         let error = match why {
-            // Nobody tried: an application asks in silence whenever it is opened. Of the terms their action has told.
+            // No event: clients try `prompt=none` whenever they open, and the terms action has emitted its own.
             Refused::LoginRequired | Refused::TermsDeclined => None,
             Refused::InteractionRequired => Some("interaction_required"),
             Refused::AccessDenied => Some("rejected_by_user"),
@@ -58,7 +58,7 @@ impl Journey {
         self.with_cookies(response)
     }
 
-    /// A flow that cannot go on: a page, and an event that names what it could not run.
+    /// Handles a failed flow: shows an error page and emits an event that names the cause.
     pub(crate) async fn refuse(&self, refusal: &Refusal) -> Response {
         if self.request.silent && !matches!(refusal, Refusal::Broken(_)) {
             return self.tell(Refused::LoginRequired).await;
@@ -77,7 +77,7 @@ impl Journey {
         self.event(EventType::LoginError, Some(error), &[("reason", &refusal.to_string())]);
         let page = |status, key: &str| view::error(self, status, key);
         self.with_cookies(match refusal {
-            // Setting the credential up would be a step of its own, which is not there either.
+            // Setting up the credential would be a separate step, which is not available either.
             Refusal::NotBuilt(name) | Refusal::NotConfigured(name) => view::step_not_available(self, name),
             Refusal::Denied(message) => {
                 page(StatusCode::UNAUTHORIZED, message.as_deref().unwrap_or("accessDenied"))

@@ -1,4 +1,4 @@
-//! How a login begins: in a new tab, at one of the realm's doors.
+//! Starts a login in a new tab, with one of the realm's flows.
 
 use axum::response::Response;
 use futures::future::BoxFuture;
@@ -15,26 +15,25 @@ use crate::{
 };
 
 impl Login {
-    /// Begins a login for a request that the protocol has found to be in order, and gives the answer to it:
-    /// a page, or the way back to the client.
+    /// Starts a login for a request that the protocol has validated. Returns a page or a redirect to the client.
     pub async fn begin(&self, browser: Browser, request: LoginRequest) -> Response {
         self.begin_at(Door::SignIn, browser, request).await
     }
 
-    /// The same by way of an address that the browser may ask again: what it asked now cannot be asked twice.
+    /// Like [`Self::begin`] for a request that cannot be repeated: redirects to a URL that the browser can reload.
     pub fn begin_once(&self, browser: Browser, request: LoginRequest) -> BoxFuture<'_, Response> {
         Box::pin(Journey::restart(self.clone(), browser, request))
     }
 
-    /// The same at another door: with a forgotten password, or for a new account. Where the realm keeps it shut the
-    /// answer says so.
+    /// Like [`Self::begin`] with another flow, such as password reset or registration. Shows an error if the realm has
+    /// disabled it.
     pub fn begin_at(&self, door: Door, browser: Browser, request: LoginRequest) -> BoxFuture<'_, Response> {
         Box::pin(Journey::begin(self.clone(), browser, request, door))
     }
 }
 
 impl Journey {
-    /// A login that begins now, in a new tab.
+    /// Starts a login in a new tab.
     pub(crate) async fn begin(login: Login, browser: Browser, request: LoginRequest, door: Door) -> Response {
         match Self::in_new_tab(login, browser, request).await {
             Ok(mut journey) => {
@@ -47,7 +46,7 @@ impl Journey {
         }
     }
 
-    /// The same client's request once more, with nothing proven: the browser is sent to where it begins.
+    /// Restarts the client's request without any progress, by redirecting to its first step.
     pub(crate) async fn restart(login: Login, browser: Browser, request: LoginRequest) -> Response {
         match Self::in_new_tab(login, browser, request).await {
             Ok(journey) => {

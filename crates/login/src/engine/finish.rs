@@ -1,4 +1,4 @@
-//! The end of a login: one command starts the session, the client's part of it and the code.
+//! Finishes a login: one command creates the session, the client session and the authorization code.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::{
 };
 
 impl Journey {
-    /// Starts or joins the session and answers for the client.
+    /// Starts or joins the session and responds to the client.
     pub(super) async fn finish(&mut self, user: Arc<UserRecord>) -> Result<Response, Error> {
         let is_fresh = self.is_fresh();
         let finished = Finished {
@@ -35,7 +35,7 @@ impl Journey {
             action_status: self.action_status(),
             user: Arc::clone(&user),
         };
-        // Re-authentication of the person who is signed in keeps the session, as in Keycloak.
+        // Re-authentication of the signed-in user keeps the session, as in Keycloak.
         let joined = self.identity.clone().filter(|identity| identity.session.user == user.user.id);
         if is_fresh && self.identity.is_some() && joined.is_none() {
             let name = self.signed_in_name().await?;
@@ -95,7 +95,7 @@ impl Journey {
         Ok(())
     }
 
-    /// The event of a login that ended well.
+    /// Emits the event of a successful login.
     fn tell_of_login(&self, session: &UserSession, user: &UserRecord, carried: Told) {
         let told = self.protocol().told(&self.request).into_iter().chain(carried);
         let asks = self.browser.client.client.consent_required || self.request.demands_consent;
@@ -117,8 +117,8 @@ impl Journey {
         });
     }
 
-    /// The session was ended while this request went on with it, and what it had proven went with it: the flow says
-    /// whether the tab's own proofs are enough. A new session in its place would outlive the logout.
+    /// Continues after the session ended during this request. The flow decides whether the tab's own progress is
+    /// enough; simply starting a new session would undo the logout.
     async fn without_session(&mut self) -> Result<Response, Error> {
         self.identity = None;
         identity::clear(&mut self.browser.cookies);
@@ -173,17 +173,19 @@ impl Journey {
         SessionStep::Attach(attach)
     }
 
-    /// Takes the step and lets a device in with it; `None`: none waits, and the step is still to be taken.
+    /// Applies the session step and approves the waiting device. `None` means that no device waits and the step was not
+    /// applied.
     async fn approve(&mut self, device: Option<Hash>, step: &SessionStep) -> Result<Option<Started>, Error> {
         let Some(user_code) = device else { return Ok(None) };
         let sessions = &self.login.parts().core.sessions;
-        // The consent page has done so before; this command uses up no one-time code.
+        // The consent page has already settled the attempt; this command consumes no OTP.
         self.attempt.settle(sessions).await?;
         let is_counted = self.is_fresh() && self.browser.realm.realm.brute_force_protected;
         Box::pin(sessions.approve_device(step.clone(), user_code, is_counted)).await
     }
 
-    /// Only a proof ends the count of failures: a cookie says nothing of who guesses the password meanwhile.
+    /// Applies the session step. Only authentication resets the failure count: single sign-on says nothing about
+    /// concurrent password guessing.
     async fn take_step(&mut self, step: SessionStep) -> Result<Started, Error> {
         let sessions = &self.login.parts().core.sessions;
         if self.is_fresh() {
@@ -197,14 +199,14 @@ impl Journey {
         }
     }
 
-    /// This login, taken once: its form, posted again, signs nobody in.
+    /// Returns the single-use marker of this login, which prevents replay of its form.
     fn taken(&self) -> LoginTaken {
         let proven = if self.tab.proven_at == UnixMs::default() { self.now } else { self.tab.proven_at };
         let secs = self.browser.realm.realm.access_code_lifespan_login.max(60);
         LoginTaken { id: self.login_id(), proven, lifespan: DurationMs::from_secs(secs) }
     }
 
-    /// Whether the tab's proofs are of a login that was finished, or ended by signing its user out everywhere.
+    /// Whether this login has already finished, or was invalidated by signing its user out everywhere.
     pub(crate) async fn is_over(&self) -> Result<bool, Error> {
         let Some(user) = &self.tab.user else { return Ok(false) };
         let (view, realm) = (self.core().sessions.view().await?, &self.browser.realm.realm.id);

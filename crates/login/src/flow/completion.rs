@@ -4,7 +4,7 @@ use keyraft_core::required_actions::Action;
 
 use crate::authenticators::session_limits::SessionLimits;
 
-/// What a successful flow verified, and what must still happen before tokens are issued.
+/// The result of a successful flow, including the work that remains before tokens are issued.
 ///
 /// Steps have no side effects while the flow runs, because the user is not authenticated until it ends.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -29,7 +29,7 @@ pub struct Facts<'a> {
 }
 
 impl<'a> Facts<'a> {
-    /// The facts of a browser of which nothing is known.
+    /// Returns the facts for a browser without a user or session.
     pub fn anonymous(realm: &'a RealmView) -> Self {
         Self {
             realm,

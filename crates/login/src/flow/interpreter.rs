@@ -168,7 +168,7 @@ impl<'a> Context<'a> {
         self.verified.iter().any(|step| self.tree.contains(flow, *step))
     }
 
-    /// Runs the steps of a flow and says whether it succeeded.
+    /// Runs the steps of a flow and returns whether it succeeded.
     fn run_flow(&mut self, flow: NodeId) -> Result<bool, Stop> {
         let tree = self.tree;
         let mut has_required = false;

@@ -9,27 +9,27 @@ use crate::{
 };
 
 impl Journey {
-    /// Begins another of the realm's flows in this tab: with nothing proven, whoever is signed in.
+    /// Switches this tab to another flow and discards its progress, even if a user is signed in.
     pub(crate) fn enter(&mut self, door: Door) {
         self.tab = Tab { door, ..Tab::default() };
         self.user = None;
         self.credentials = None;
     }
 
-    /// Goes on in a tab of its own: forms of this one are of the past.
+    /// Continues in a new tab, which invalidates the forms of this one.
     pub(crate) fn enter_new_tab(&mut self, door: Door) {
         self.forget_tab();
         self.tab_id = auth_session::new_tab_id();
         self.enter(door);
     }
 
-    /// Whether the realm keeps this door open; whoever came in may go on.
+    /// Whether the realm allows the current flow. A flow that is already under way may continue.
     pub(crate) fn is_open(&self) -> bool {
         let realm = &self.browser.realm.realm;
         match self.tab.door {
             Door::SignIn | Door::Link => true,
             Door::ResetCredentials => realm.reset_password_allowed || !self.tab.proven.is_empty(),
-            // Whoever comes by an invitation makes an account to accept it, or none.
+            // An invited user can register only while the invitation is valid.
             Door::Registration if self.request.invitation.is_some() => {
                 self.invited.is_some() || !self.tab.proven.is_empty()
             }
@@ -37,7 +37,7 @@ impl Journey {
         }
     }
 
-    /// Whether a link to another door leads anywhere: the realm opens it, and its flow can be begun here.
+    /// Whether to link to another flow: the realm allows it, and it can be started here.
     pub(crate) fn offers(&self, door: Door) -> bool {
         let realm = &self.browser.realm;
         let (is_open, alias, first) = match door {

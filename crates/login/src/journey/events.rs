@@ -1,4 +1,4 @@
-//! Events of a login, in Keycloak's words.
+//! The events of a login, with Keycloak's types and details.
 
 use keyraft_core::UserRecord;
 use keyraft_model::{Attributes, Event, EventType};
@@ -6,12 +6,12 @@ use keyraft_model::{Attributes, Event, EventType};
 use super::Journey;
 
 impl Journey {
-    /// An event of this login.
+    /// Emits an event of this login.
     pub(crate) fn event(&self, kind: EventType, error: Option<&str>, details: &[(&str, &str)]) {
         self.event_about(self.user.as_deref(), kind, error, details);
     }
 
-    /// An event about a user who may have proven nothing yet.
+    /// Emits an event about a user who may not be authenticated yet.
     pub(crate) fn event_about(
         &self,
         user: Option<&UserRecord>,
@@ -22,14 +22,14 @@ impl Journey {
         self.core().events.emit(&self.made_event(user, kind, error, details));
     }
 
-    /// A change of somebody's credential has two events: an old one of its own and one for every kind.
+    /// Emits the two events of a credential change: the legacy one for its type, and `UPDATE_CREDENTIAL`.
     pub(crate) fn credential_event(&self, kind: EventType, error: Option<&str>, details: &[(&str, &str)]) {
         for kind in [kind, EventType::UpdateCredential] {
             self.event(if error.is_some() { kind.error() } else { kind }, error, details);
         }
     }
 
-    /// An event for whoever leaves it later.
+    /// Builds an event without emitting it.
     pub(crate) fn made_event(
         &self,
         user: Option<&UserRecord>,
@@ -40,7 +40,7 @@ impl Journey {
         let is_known = user.is_some();
         let mut told: Attributes = self
             .protocol()
-            .told(&self.request)
+            .event_details(&self.request)
             .into_iter()
             .filter(|(name, _)| is_told(name, kind, error, is_known))
             .map(|(name, text)| (name.to_owned(), text))
@@ -48,7 +48,7 @@ impl Journey {
         if is_told("response_mode", kind, error, is_known) {
             told.insert("remember_me".into(), self.tab.remember_me.to_string());
         }
-        // What names this login, and is no secret: its tab's events belong together.
+        // A non-secret id that correlates the events of this login.
         told.insert("code_id".into(), self.login_id().chars().take(24).collect());
         told.extend(details.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())));
         if !self.tab.attempted.is_empty() {
@@ -68,7 +68,7 @@ impl Journey {
     }
 }
 
-/// Whether an event says that of the client's request: the more, the further the login has come.
+/// Whether an event includes this detail of the client's request. Later events include more.
 fn is_told(name: &str, kind: EventType, error: Option<&str>, is_known: bool) -> bool {
     let is_at_the_door = matches!(
         kind.error(),
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn events_say_more_of_the_request_the_further_a_login_has_come() {
-        let told = |kind, error, is_known| {
+        let includes = |kind, error, is_known| {
             ["redirect_uri", "auth_type", "response_mode"].map(|name| is_told(name, kind, error, is_known))
         };
 

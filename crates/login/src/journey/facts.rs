@@ -62,22 +62,23 @@ impl Journey {
         self.request.level.min(self.protocol().minimum_level(&self.browser))
     }
 
-    /// The live session that this login goes on with: of the person who signs in, as far as that is known.
+    /// Returns the existing session that this login continues, if it belongs to the login's user.
     pub(crate) fn continued(&self) -> Option<&Identity> {
         let user = self.user.as_ref()?;
         self.identity.as_ref().filter(|identity| identity.session.user == user.user.id)
     }
 
-    /// Whether nothing counts that the live session's person proved before: the application wants it so, or it is
-    /// too long ago.
+    /// Whether the session's user must authenticate again, because the client demands it or the last login is too old.
     pub(crate) fn needs_fresh_proof(&self) -> bool {
         let age = self.now.secs().saturating_sub(auth_time(self).secs());
         let mut limits = self.request.max_age_secs.into_iter().chain(self.max_age_of_action());
         self.request.force_login || limits.any(|max_age| age > max_age)
     }
 
-    /// How old a proof may be, in seconds, for the action that the application asks for: whoever finds a browser
-    /// signed in must not take the account over. For a new password the password policy comes first, as in Keycloak.
+    /// Returns the maximum authentication age in seconds for the requested action, which prevents account takeover from
+    /// an unattended browser.
+    ///
+    /// For a password change, the password policy takes precedence, as in Keycloak.
     fn max_age_of_action(&self) -> Option<i64> {
         let (realm, alias) = (&self.browser.realm, self.request.action.as_deref()?);
         if self.identity.as_ref().is_some_and(|found| self.tab.recent.as_ref() == Some(&found.session.sid)) {
@@ -91,10 +92,10 @@ impl Journey {
     }
 }
 
-/// When the person of the live session last proved who he is.
+/// Returns the time at which the session's user last authenticated.
 pub(crate) fn auth_time(journey: &Journey) -> UnixMs {
     let Some(identity) = &journey.identity else { return journey.now };
     let noted = identity.session.notes.get("AUTH_TIME").and_then(|secs| secs.parse().ok());
-    // In an impersonated session he never did: its start must not let an administrator set his password.
+    // An impersonated session has no such time, and its start must not let an administrator set the user's password.
     UnixMs::from_secs(noted.unwrap_or(0))
 }

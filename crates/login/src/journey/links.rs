@@ -1,11 +1,11 @@
-//! Addresses of the login's own endpoints.
+//! Builds the URLs of the login endpoints.
 
 use url::form_urlencoded::Serializer;
 
 use super::Journey;
 use crate::auth_session::Door;
 
-/// The links of one page. What continues the login is the same in all of them, and sealed once.
+/// The links of one page. They share the parameters that continue the login, which are sealed once.
 pub(crate) struct Links<'a> {
     journey: &'a Journey,
     base: String,
@@ -13,28 +13,28 @@ pub(crate) struct Links<'a> {
 }
 
 impl Journey {
-    /// For the links of a page.
+    /// Returns a builder for the links of a page.
     pub(crate) fn links(&self) -> Links<'_> {
         let mut query = Serializer::new(String::new());
         query.append_pair("client_id", &self.request.client_id).append_pair("tab_id", &self.tab_id);
         let mut continuation = query.finish();
         if let Some(data) = self.login.parts().sealing.seal_request(self.place(), &self.request) {
-            // It is base64url: nothing in it is written otherwise in a query.
+            // It is base64url, so it needs no escaping.
             continuation.push_str("&client_data=");
             continuation.push_str(&data);
         }
         Links { journey: self, base: self.browser.origin.issuer(&self.browser.realm.realm), continuation }
     }
 
-    /// The address of one of the login's own endpoints, with what continues this login.
+    /// Returns the URL of a login endpoint, with the parameters that continue this login.
     pub(crate) fn url(&self, endpoint: &str, execution: Option<&str>, with_code: bool) -> String {
         self.links().to(endpoint, execution, with_code)
     }
 
-    /// The endpoint that shows and takes the steps of the flow that is walked.
+    /// Returns the endpoint that shows and handles the steps of the current flow.
     pub(crate) fn endpoint(&self) -> &'static str {
         match self.tab.door {
-            // Their own addresses begin anew.
+            // These endpoints restart their flow, so they serve only its first step.
             Door::ResetCredentials if self.tab.proven.is_empty() => "reset-credentials",
             Door::Registration if self.tab.proven.is_empty() => "registration",
             Door::SignIn | Door::Link | Door::ResetCredentials | Door::Registration => "authenticate",
@@ -43,7 +43,7 @@ impl Journey {
 }
 
 impl Links<'_> {
-    /// The address of an endpoint: at one of its executions, and with the code of a form or without.
+    /// Returns the URL of an endpoint, optionally with an execution and a session code.
     pub(crate) fn to(&self, endpoint: &str, execution: Option<&str>, with_code: bool) -> String {
         let mut step = Serializer::new(String::new());
         if with_code {

@@ -1,4 +1,4 @@
-//! What the browser keeps of a login in progress: its random cookie, and one for each tab.
+//! The cookies of a login in progress: the browser's random cookie, and one for each tab.
 
 use axum::response::Response;
 use keyraft_crypto::digest;
@@ -10,29 +10,29 @@ use crate::{
     login::{BROWSER, TAB},
 };
 
-/// The most tabs of one browser whose progress is kept.
+/// The maximum number of tabs per browser whose progress is kept.
 const MAX_TABS: usize = 5;
 
 impl Journey {
-    /// The code that forms of this step carry.
+    /// Returns the session code for the forms of this step.
     pub(crate) fn session_code(&self) -> String {
         self.login.parts().sealing.session_code(self.place(), self.at(), &self.tab)
     }
 
-    /// Whether the code that a form brought is this login's present one: the form was made for it and is not stale.
+    /// Whether a form's session code is the current one, so that the form belongs to this login and step.
     pub(crate) fn is_session_code(&self, code: Option<&str>) -> bool {
         let code = code.unwrap_or_default();
         digest::constant_time_eq(code.as_bytes(), self.session_code().as_bytes())
     }
 
-    /// Makes sure that the browser has its random cookie.
+    /// Sets the browser's random cookie if it is missing.
     pub(crate) fn keep_browser(&mut self) {
         if self.browser.cookies.get(BROWSER) != Some(self.browser_id.as_str()) {
             self.browser.cookies.set(BROWSER, &self.browser_id, Lifetime::Browser);
         }
     }
 
-    /// Writes the tab's progress into its cookie; the oldest beyond the fifth is forgotten.
+    /// Writes the authentication session to its cookie, dropping the oldest tabs beyond five.
     pub(crate) fn keep_tab(&mut self) {
         if self.tab.is_blank() {
             return;
@@ -53,7 +53,7 @@ impl Journey {
         self.browser.cookies.set_part(TAB, &tab_id, &sealed, Lifetime::Browser);
     }
 
-    /// Drops the tab's cookie.
+    /// Clears the authentication session's cookie.
     pub(crate) fn forget_tab(&mut self) {
         let tab_id = self.tab_id.clone();
         if self.browser.cookies.get_part(TAB, &tab_id).is_some() {

@@ -20,7 +20,7 @@ const ASSUMED: [&[&str]; 2] =
     [&[credential_type::PASSWORD], &[credential_type::PASSWORD, credential_type::OTP]];
 
 impl Journey {
-    /// The flow's next step. If the flow has succeeded, [`Journey::completion`] is set too.
+    /// Returns the flow's next step. If the flow has succeeded, [`AuthContext::completion`] is set too.
     pub(crate) async fn step(&mut self) -> Result<Result<Step, Refusal>, Error> {
         if !self.is_open() {
             return Ok(Err(Refusal::NoWay));
@@ -45,8 +45,8 @@ impl Journey {
         Ok(matches!(self.step().await?, Ok(Step::Done(_))))
     }
 
-    /// Prevents user enumeration: someone who has only typed a username is asked for a credential even if the account
-    /// does not exist or lacks that credential. Every answer to such a page is wrong.
+    /// Prevents user enumeration: after only a username, the flow prompts for a credential even if the account does not
+    /// exist or lacks it. Every answer to such a page is wrong.
     fn interpret_discreetly(&self) -> Result<Step, Refusal> {
         let held: Vec<&str> = self.credentials.iter().flatten().map(|held| held.kind.as_str()).collect();
         let step = self.interpret(&held);
@@ -65,7 +65,7 @@ impl Journey {
         self.continued().is_none() && self.tab.proven.values().all(String::is_empty)
     }
 
-    /// Notes what the reset steps ask for. They ask in every run of the flow, but are done only once.
+    /// Records the actions of the reset steps. Every run of the flow returns them, but they are done only once.
     fn note_resets(&mut self) {
         if !self.tab.extension.has_resets && !self.completion.resets.is_empty() {
             self.tab.extension.has_resets = true;
@@ -168,7 +168,7 @@ impl Journey {
         while let Ok(Step::Ask(prompt)) = self.step().await?
             && prompt.authenticator == Authenticator::OtpForm
         {
-            // Bound to the user: an answer without one would count for any session that is put beside it.
+            // Bound to the user: an answer without one would count for any session that it is combined with.
             let user = self.user.clone();
             self.prove(&prompt.execution, user.as_ref(), credential_type::OTP).await?;
         }

@@ -1,8 +1,8 @@
-//! Room for posts, application by application.
+//! Limits concurrent back-channel logout requests per client.
 //!
-//! An application that takes connections and never answers holds each post for its whole deadline. Where its people sign
-//! out faster than that, its notices would soon be all that is being delivered. So each application has a few posts under
-//! way at most, and behind one that has fallen silent nobody queues.
+//! A client that accepts connections but never responds holds each request until its timeout. If its users sign out
+//! faster than that, its notifications would soon take all delivery capacity. So each client has a limited number of
+//! requests in flight, and none queue behind an unresponsive one.
 
 use std::{
     collections::HashMap,
@@ -17,29 +17,29 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-/// Posts that one application has under way at most.
+/// The maximum number of requests in flight per client.
 const WIDTH: usize = 16;
-/// An application that has taken no post for so long is not waited for.
+/// The time without a successful request after which a client counts as unresponsive.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// The lanes of all applications that one round of deliveries has met.
+/// The limits of all clients seen in one delivery round.
 #[derive(Debug, Default)]
 pub(super) struct Lanes(Mutex<HashMap<ClientUuid, Arc<Lane>>>);
 
-/// Nothing was posted: the application has all the posts that it may have, and takes none of them.
+/// The request was not sent: the client is at its limit and completes none of its requests.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("earlier posts to the application are not answered")]
+#[error("the client has not answered earlier logout requests")]
 pub(super) struct Silent;
 
 #[derive(Debug)]
 struct Lane {
     room: Semaphore,
-    /// When the first post began since the last that was taken.
+    /// The start of the first request since the last successful one.
     silent_since: Mutex<Option<Instant>>,
 }
 
 impl Lanes {
-    /// Carries out `post` when it is its turn at that client.
+    /// Runs `post` once the client has a free slot.
     pub(super) async fn in_turn<E>(
         &self,
         client: &ClientUuid,
@@ -62,7 +62,7 @@ impl Lane {
         let mut turn = pin!(self.room.acquire());
         loop {
             if let Ok(turn) = timeout_at(self.patient_until(), &mut turn).await {
-                return Ok(turn.expect("nobody closes it"));
+                return Ok(turn.expect("the semaphore is never closed"));
             }
             if self.patient_until() <= Instant::now() {
                 return Err(Silent);
@@ -87,8 +87,8 @@ mod tests {
 
     const DEADLINE: Duration = Duration::from_secs(5);
 
-    /// Posts `count` times at once to an application that needs `takes` for each, and says how many were put off, and when
-    /// the last of those was.
+    /// Sends `count` concurrent requests to a client that needs `takes` for each. Returns how many were deferred, and
+    /// when the last of those was.
     async fn put_off(lanes: &Lanes, client: &str, count: usize, takes: Duration) -> (usize, Duration) {
         let (client, began) = (ClientUuid::from(client), Instant::now());
         let post = || async {

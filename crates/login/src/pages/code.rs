@@ -1,36 +1,36 @@
-//! The page that asks for a one-time code (`auth-otp-form`).
+//! The OTP page (`auth-otp-form`).
 
 use askama::Template;
 use keyraft_web::{Frame, Html, Messages, Notice, Tone};
 
-/// An authenticator app or device that makes codes.
+/// An OTP credential: an authenticator app or device.
 #[derive(Clone, Copy, Debug)]
 pub struct CodeCredential<'a> {
     /// The credential's id.
     pub id: &'a str,
-    /// What its owner calls it.
+    /// The user's label for it.
     pub label: &'a str,
-    /// Whether it is the one to be tried.
+    /// Whether it is selected.
     pub chosen: bool,
 }
 
-/// Asks for a one-time code; with several devices, also for which of them.
+/// Prompts for an OTP and, if there are several devices, for the device.
 #[derive(Debug, Template)]
 #[template(path = "login/code.html")]
 pub struct CodePage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// The user's name.
+    /// The username.
     pub username: &'a str,
-    /// Where somebody else starts.
+    /// The URL that restarts the login as another user.
     pub restart: Option<&'a str>,
-    /// What to say first.
+    /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
-    /// The devices that make codes; at least one.
+    /// The OTP credentials; at least one.
     pub credentials: &'a [CodeCredential<'a>],
     /// Whether "try another way" is offered.
     pub has_other_way: bool,
@@ -46,7 +46,7 @@ impl CodePage<'_> {
     }
 }
 
-/// The notice for a wrong code.
+/// Returns the notice for a wrong OTP.
 pub fn wrong_code(t: &Messages) -> Notice<'_> {
     let help = Html::escaped(&t.get("invalidTotpHelp"));
     Notice::new(Tone::Error, t.get("invalidTotpMessage")).help(help).id("input-error-otp")

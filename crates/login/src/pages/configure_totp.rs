@@ -6,30 +6,30 @@ use askama::Template;
 use keyraft_web::{Frame, Html, Messages, Notice};
 use qrcode::{Color, EcLevel, QrCode};
 
-/// Light modules around the picture; readers want four (ISO/IEC 18004 section 9.1).
+/// The quiet zone around the QR code, in modules. Readers need four (ISO/IEC 18004 section 9.1).
 const QUIET: usize = 4;
 
-/// Shows a secret to an authenticator app, and asks for its first code.
+/// Shows the secret for an authenticator app and prompts for its first OTP.
 #[derive(Debug, Template)]
 #[template(path = "login/configure_totp.html")]
 pub struct ConfigureTotpPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// What to say first.
+    /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
-    /// The secret as a picture ([`qr_code`]).
+    /// The secret as a QR code ([`qr_code`]).
     pub picture: Html,
-    /// The secret as it is stored; the form carries it for scripts that look for it there.
+    /// The secret as it is stored. The form includes it for scripts that expect it there.
     pub secret: &'a str,
-    /// The secret as people type it.
+    /// The secret formatted for manual entry.
     pub key: &'a str,
-    /// Whether the device needs a name, because there is another one.
+    /// Whether a label is required, because the user has another device.
     pub needs_label: bool,
-    /// Whether an application asked for it and the person may decline.
+    /// Whether the client requested the action, so that the user may cancel it.
     pub may_cancel: bool,
 }
 
@@ -39,7 +39,7 @@ impl ConfigureTotpPage<'_> {
     }
 }
 
-/// A text as a picture that cameras read: black on white in any theme. `None` for a text too long for one.
+/// Renders a QR code, black on white in any theme. `None` if the text is too long.
 pub fn qr_code(text: &str, t: &Messages) -> Option<Html> {
     let code = QrCode::with_error_correction_level(text, EcLevel::M).ok()?;
     let (width, colors) = (code.width(), code.to_colors());

@@ -1,22 +1,22 @@
-//! The page that asks before a mailed link does something.
+//! The confirmation page of an emailed link.
 
 use askama::Template;
 use keyraft_web::{Frame, Messages};
 
-/// Asks whether to go on with what a link is for: programs follow links too, people press buttons.
+/// Asks for confirmation before a link takes effect, because mail scanners open links too.
 #[derive(Debug, Template)]
 #[template(path = "login/confirm_link.html")]
 pub struct ConfirmLinkPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// What it is about.
+    /// The heading.
     pub heading: &'a str,
-    /// One more sentence.
+    /// An additional sentence.
     pub detail: Option<&'a str>,
-    /// What there is to do, in the person's language.
+    /// The localized names of the required actions.
     pub actions: &'a [String],
-    /// The way on.
+    /// The link to continue.
     pub href: &'a str,
 }

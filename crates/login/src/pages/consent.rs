@@ -1,39 +1,39 @@
-//! The page that asks what an application may do.
+//! The consent page.
 
 use askama::Template;
 use keyraft_web::{Frame, Messages, Notice};
 
-/// One thing that an application asks for.
+/// A scope that the client requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsentScope {
-    /// What it is, resolved ([`Messages::resolve`]).
+    /// The consent text, resolved with [`Messages::resolve`].
     pub text: String,
-    /// What exactly it would see.
+    /// The user data that the scope discloses.
     pub detail: Option<String>,
 }
 
-/// Asks whether an application may have what it asks for.
+/// Asks the user to consent to the requested scopes.
 #[derive(Debug, Template)]
 #[template(path = "login/consent.html")]
 pub struct ConsentPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page; its client is who asks.
+    /// The page layout, which names the requesting client.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// The value that binds the answer to this question.
+    /// The value that binds the submitted form to this page.
     pub code: &'a str,
-    /// What to know before answering.
+    /// A warning to show before the user decides.
     pub notice: Option<Notice<'a>>,
-    /// Whose account it is.
+    /// The username.
     pub username: &'a str,
-    /// The host that the person will be returned to, which an application cannot choose freely as it can its name.
+    /// The host that the user returns to. Unlike its name, a client cannot choose it freely.
     pub client_host: Option<&'a str>,
-    /// What is asked for.
+    /// The requested scopes.
     pub scopes: &'a [ConsentScope],
-    /// The application's privacy policy: an http or https address.
+    /// The URL of the client's privacy policy; http or https.
     pub policy: Option<&'a str>,
-    /// The application's terms of service: an http or https address.
+    /// The URL of the client's terms of service; http or https.
     pub terms: Option<&'a str>,
 }

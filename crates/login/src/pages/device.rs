@@ -1,21 +1,21 @@
-//! The page where the code of a device is typed (RFC 8628 section 3.3).
+//! The page for entering a device's user code (RFC 8628 section 3.3).
 
 use askama::Template;
 use keyraft_web::{Frame, Messages, Notice};
 
-/// Asks for the code that a device shows.
+/// Prompts for the user code that a device shows.
 #[derive(Debug, Template)]
 #[template(path = "login/device.html")]
 pub struct DevicePage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// The code so far: from the link that the device shows. It is never taken without being confirmed.
+    /// The user code from the device's link. It is never accepted without confirmation.
     pub code: &'a str,
-    /// What to say first.
+    /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
 }
 

@@ -1,32 +1,32 @@
-//! The pages for a login that another one overtook. None of them is a dead end.
+//! The pages for a login that another one has superseded. Each offers a way to continue.
 
 use askama::Template;
 use keyraft_web::{Frame, Messages};
 
-/// A form came from a page that is out of date: it can be gone on with, or begun again.
+/// Shown for a form from an outdated page; offers to continue or restart the login.
 #[derive(Debug, Template)]
 #[template(path = "login/expired.html")]
 pub struct ExpiredPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// The step that the login is at.
+    /// The URL of the login's current step.
     pub next: &'a str,
-    /// The beginning of the same client's request.
+    /// The URL that restarts the client's request.
     pub restart: &'a str,
 }
 
-/// Another tab finished signing in.
+/// Shown when another tab has finished signing in.
 #[derive(Debug, Template)]
 #[template(path = "login/already_signed_in.html")]
 pub struct AlreadySignedInPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// The way on to the application.
+    /// The URL that continues to the client.
     pub next: Option<&'a str>,
-    /// The way out, for somebody else.
+    /// The logout URL, for signing in as another user.
     pub sign_out: Option<&'a str>,
 }

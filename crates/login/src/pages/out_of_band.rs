@@ -7,9 +7,9 @@ use keyraft_web::{Frame, Messages};
 #[derive(Debug, Template)]
 #[template(path = "login/out_of_band.html")]
 pub struct OutOfBandPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// The page's surroundings.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
     /// The authorization code.
     pub code: &'a str,

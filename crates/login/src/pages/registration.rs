@@ -1,20 +1,20 @@
-//! The page of a new account (`registration-page-form`).
+//! The registration page (`registration-page-form`).
 
 use askama::Template;
 use keyraft_web::{Frame, Messages, Notice};
 
 use super::ProfileField;
 
-/// The password of a new account.
+/// The password field of a registration.
 #[derive(Clone, Debug)]
 pub struct NewPassword<'a> {
-    /// What the realm's policy asks, one sentence each.
+    /// The rules of the password policy, one sentence each.
     pub rules: &'a [String],
-    /// The least length, for the browser and password managers.
+    /// The minimum length, for browsers and password managers.
     pub min_length: Option<u32>,
-    /// What is wrong with it.
+    /// The validation error.
     pub error: Option<String>,
-    /// What is wrong with the second field, which scripts send and our page does not have.
+    /// The error for the confirmation field, which scripts send but our page does not have.
     pub confirm_error: Option<String>,
 }
 
@@ -45,33 +45,33 @@ pub struct RecaptchaWidget<'a> {
     pub is_invisible: bool,
 }
 
-/// Asks for a profile and a password.
+/// Prompts for a profile and a password.
 #[derive(Debug, Template)]
 #[template(path = "login/registration.html")]
 pub struct RegistrationPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// What to say first.
+    /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
-    /// The language that the account begins with, where there is a choice.
+    /// The new account's locale, if the realm offers a choice.
     pub locale: Option<&'a str>,
-    /// The organization that whoever makes the account was invited to.
+    /// The organization that the user was invited to.
     pub organization: Option<&'a str>,
-    /// The profile's fields in its order.
+    /// The fields, in the order of the user profile.
     pub fields: &'a [ProfileField],
-    /// The password, where the realm's flow asks for one.
+    /// The password field, if the realm's flow has one.
     pub password: Option<NewPassword<'a>>,
     /// Whether the terms have to be accepted.
     pub asks_terms: bool,
-    /// What is wrong with that.
+    /// The error if the terms were not accepted.
     pub terms_error: Option<String>,
     /// The reCAPTCHA, if the flow has one.
     pub recaptcha: Option<RecaptchaWidget<'a>>,
-    /// Back to where one signs in.
+    /// The URL of the login page.
     pub back: &'a str,
 }
 
@@ -84,7 +84,7 @@ impl RegistrationPage<'_> {
         self.recaptcha.as_ref().is_some_and(|widget| widget.is_invisible)
     }
 
-    /// The password stands behind what one signs in with.
+    /// Whether the password follows this field, which is the one used to sign in.
     fn is_before_password(&self, field: &ProfileField) -> bool {
         let by_name = self.fields.iter().any(|field| field.name == "username");
         field.name == if by_name { "username" } else { "email" }

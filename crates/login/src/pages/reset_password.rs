@@ -1,23 +1,23 @@
-//! The page for who forgot his password (`reset-credentials-choose-user`).
+//! The "forgot password" page (`reset-credentials-choose-user`).
 
 use askama::Template;
 use keyraft_web::{Frame, Messages, Notice};
 
-/// Asks whose password it is.
+/// Prompts for a username or email address.
 #[derive(Debug, Template)]
 #[template(path = "login/reset_password.html")]
 pub struct ResetPasswordPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// What was typed before.
+    /// The previously entered username.
     pub username: &'a str,
-    /// What to say first. Never whether somebody is called so.
+    /// The message at the top of the page. It never reveals whether the user exists.
     pub notice: Option<Notice<'a>>,
-    /// Back to where one signs in.
+    /// The URL of the login page.
     pub back: &'a str,
 }
 

@@ -20,7 +20,7 @@ pub struct Alternative<'a> {
 #[derive(Debug, Template)]
 #[template(path = "login/select_authenticator.html")]
 pub struct SelectAuthenticatorPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
     /// The layout around the page.
     pub frame: &'a Frame<'a>,

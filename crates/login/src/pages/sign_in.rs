@@ -1,20 +1,20 @@
-//! The pages that ask who someone is and for his password.
+//! The username and password pages.
 
 use askama::Template;
 use keyraft_model::DurationMs;
 use keyraft_web::{Frame, Html, Messages, Notice, Tone};
 
-/// The offer to stay signed in, off by default; its label names the term.
+/// The "remember me" checkbox, unchecked by default. Its label states the duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Remember {
     /// Whether the box is ticked.
     pub checked: bool,
-    /// How long the realm keeps a remembered session.
+    /// The lifespan of a remembered session.
     pub span: DurationMs,
 }
 
 impl Remember {
-    /// The label: "… for 30 days", in the largest unit that says it in whole numbers of 2 or more.
+    /// Returns the label, such as "… for 30 days", in the largest unit that gives a whole number of 2 or more.
     pub fn label(&self, t: &Messages) -> String {
         let minutes = (self.span.secs() / 60).max(1);
         let (key, count) = match minutes {
@@ -27,25 +27,25 @@ impl Remember {
     }
 }
 
-/// User name and password together (`auth-username-password-form`).
+/// Prompts for username and password (`auth-username-password-form`).
 #[derive(Debug, Template)]
 #[template(path = "login/username_password.html")]
 pub struct UsernamePasswordPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// What was typed before; the password is never given back.
+    /// The previously entered username. The password is never sent back.
     pub username: &'a str,
-    /// What to say first. Never which of user name and password was wrong.
+    /// The message at the top of the page. It never reveals whether the username or the password was wrong.
     pub notice: Option<Notice<'a>>,
-    /// The offer to stay signed in, where the realm allows it.
+    /// The "remember me" checkbox, if the realm allows it.
     pub remember: Option<Remember>,
-    /// Where a forgotten password is reset, where the realm allows it.
+    /// The URL of the password reset page, if the realm allows resets.
     pub reset: Option<&'a str>,
-    /// Where an account is made, where the realm allows it.
+    /// The URL of the registration page, if the realm allows registration.
     pub register: Option<&'a str>,
     /// Whether "try another way" is offered.
     pub has_other_way: bool,
@@ -65,23 +65,23 @@ impl UsernamePasswordPage<'_> {
     }
 }
 
-/// The user name alone (`auth-username-form`).
+/// Prompts for the username (`auth-username-form`).
 #[derive(Debug, Template)]
 #[template(path = "login/username.html")]
 pub struct UsernamePage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// What was typed before.
+    /// The previously entered username.
     pub username: &'a str,
-    /// What to say first.
+    /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
-    /// The offer to stay signed in, where the realm allows it.
+    /// The "remember me" checkbox, if the realm allows it.
     pub remember: Option<Remember>,
-    /// Where an account is made, where the realm allows it.
+    /// The URL of the registration page, if the realm allows registration.
     pub register: Option<&'a str>,
     /// Whether "try another way" is offered.
     pub has_other_way: bool,
@@ -93,27 +93,27 @@ impl UsernamePage<'_> {
     }
 }
 
-/// The password of a user who is known (`auth-password-form`, and every proof asked for again).
+/// Prompts for the password of an identified user (`auth-password-form`, and re-authentication).
 ///
-/// The name stays in the form for password managers; what is posted for it counts for nothing.
+/// The username stays in the form for password managers; its posted value is ignored.
 #[derive(Debug, Template)]
 #[template(path = "login/password.html")]
 pub struct PasswordPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// The user's name as he typed it, or as it is stored when he is signed in already.
+    /// The username as entered, or as stored if the user is already signed in.
     pub username: &'a str,
-    /// Where somebody else starts.
+    /// The URL that restarts the login as another user.
     pub restart: Option<&'a str>,
-    /// What to say first.
+    /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
-    /// The offer to stay signed in, where it was not made before.
+    /// The "remember me" checkbox, unless an earlier page offered it.
     pub remember: Option<Remember>,
-    /// Where a forgotten password is reset, where the realm allows it.
+    /// The URL of the password reset page, if the realm allows resets.
     pub reset: Option<&'a str>,
     /// Whether "try another way" is offered.
     pub has_other_way: bool,
@@ -129,9 +129,9 @@ impl PasswordPage<'_> {
     }
 }
 
-/// The notice for a wrong user name or a wrong password: the same words for both.
+/// Returns the notice for a wrong username or password, which is the same for both.
 ///
-/// `reset` is where a password is reset, if the realm allows it.
+/// `reset` is the URL of the password reset page, if the realm allows resets.
 pub fn wrong_credentials<'a>(t: &'a Messages, reset: Option<&str>) -> Notice<'a> {
     let help = reset.map_or_else(
         || Html::escaped(&t.get("tryAgain")),

@@ -1,54 +1,54 @@
-//! The pages on the way out.
+//! The logout pages.
 
 use askama::Template;
 use keyraft_web::layout::Link;
 use keyraft_web::pages::InfoPage;
 use keyraft_web::{Frame, Messages};
 
-/// Asks whether to sign out: nobody may be signed out by a link alone.
+/// Asks for confirmation, because a link alone must not sign a user out.
 #[derive(Debug, Template)]
 #[template(path = "login/sign_out.html")]
 pub struct SignOutPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// The value that binds the answer to this question.
+    /// The value that binds the submitted form to this page.
     pub session_code: &'a str,
-    /// Who is signed in, if anybody is.
+    /// The signed-in user, if any.
     pub username: Option<&'a str>,
-    /// Where somebody goes who stays.
+    /// The URL for cancelling the logout.
     pub stay: Option<&'a str>,
 }
 
-/// An application that is told in a hidden frame.
+/// A client that is notified in a hidden frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientFrame {
-    /// What people call it.
+    /// The client's display name.
     pub name: String,
-    /// Its front-channel logout address with `sid` and `iss`.
+    /// Its front-channel logout URL, with `sid` and `iss`.
     pub href: String,
 }
 
-/// Tells applications through the browser (OpenID Connect Front-Channel Logout 1.0).
+/// Notifies clients through the browser (OpenID Connect Front-Channel Logout 1.0).
 ///
-/// Answer with `ContentPolicy::Frames` and the origins of the addresses, or the browser loads none of them.
+/// The response needs `ContentPolicy::Frames` with the origins of the URLs, or the browser loads none of them.
 #[derive(Debug, Template)]
 #[template(path = "login/signing_out.html")]
 pub struct SigningOutPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Whom to tell.
+    /// The clients to notify.
     pub clients: &'a [ClientFrame],
-    /// Where to go then.
+    /// The URL to continue to.
     pub next: Option<&'a str>,
 }
 
-/// Says that the person is signed out. `next` leads back to the application, if it may.
+/// Returns the "signed out" page. `next` links back to the client, if that is allowed.
 pub fn signed_out<'a>(
     t: &'a Messages,
     frame: &'a Frame<'a>,

@@ -3,14 +3,14 @@
 use askama::Template;
 use keyraft_web::{Frame, Messages};
 
-/// Asks whether the terms are accepted; a realm sets their text by its own `termsText`.
+/// Asks the user to accept the terms, whose text a realm sets with `termsText`.
 #[derive(Debug, Template)]
 #[template(path = "login/terms.html")]
 pub struct TermsPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
 }

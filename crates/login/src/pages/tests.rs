@@ -6,7 +6,7 @@ use keyraft_web::{Frame, Messages, Notice, RequestId, Tone};
 
 use super::*;
 
-/// As long as a form's address gets: session code, execution, tab and the sealed request.
+/// Returns a form action of typical full length: session code, execution, tab and sealed request.
 fn address(path: &str) -> String {
     format!(
         "/realms/example/login-actions/{path}?session_code=hQ4J9m2xYc7sD1pVn0Lk5wRtZ8bEaUfGqXoIyTj3MrA\
@@ -272,9 +272,9 @@ fn sample(t: &Messages, name: &str) -> String {
 #[test]
 fn every_page_is_light_enough() {
     for (name, html) in samples(&Messages::of_tag("en")) {
-        // Long addresses are the request's weight, not the page's: they are counted as 60 bytes each.
+        // The length of URLs depends on the request, not the page, so each counts as 60 bytes.
         let long = html.matches("client_data=").count() * (address("authenticate").len() - 60);
-        // A picture is what the page is for; a form of a whole profile is longer than one of a name.
+        // The QR code has its own budget, and the registration form is longer than the others.
         let picture =
             html.split("<svg").nth(1).and_then(|rest| rest.split("</svg>").next()).map_or(0, str::len);
         assert!(picture <= 12_288, "{name} has a picture of {picture} bytes");
@@ -458,7 +458,7 @@ fn a_policy_becomes_sentences() {
     assert_eq!(password_rules(&t, ""), (vec![], None));
 }
 
-/// With `KEYRAFT_PAGES` naming a folder, the pages and their files land there, to be looked at in a browser.
+/// If `KEYRAFT_PAGES` names a directory, the pages and their assets are written there for inspection in a browser.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "a test may block its thread")]
 fn every_page_is_whole_in_every_language() {

@@ -3,27 +3,27 @@
 use askama::Template;
 use keyraft_web::{Frame, Messages, Notice};
 
-/// Asks for a new password: once, because it can be shown. Scripts that post `password-confirm` too may.
+/// Prompts for a new password, only once because it can be revealed. Scripts may also post `password-confirm`.
 #[derive(Debug, Template)]
 #[template(path = "login/update_password.html")]
 pub struct UpdatePasswordPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// The user's name, for password managers.
+    /// The username, for password managers.
     pub username: &'a str,
-    /// What to say first.
+    /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
-    /// What the realm's policy asks, one sentence each ([`password_rules`]).
+    /// The rules of the password policy, one sentence each ([`password_rules`]).
     pub rules: &'a [String],
-    /// The least length, for the browser and password managers.
+    /// The minimum length, for browsers and password managers.
     pub min_length: Option<u32>,
     /// Whether the box "Sign out of my other devices" is ticked.
     pub logout_others: bool,
-    /// Whether an application asked for it and the person may decline.
+    /// Whether the client requested the action, so that the user may cancel it.
     pub may_cancel: bool,
 }
 
@@ -33,9 +33,9 @@ impl UpdatePasswordPage<'_> {
     }
 }
 
-/// What a realm's `passwordPolicy` asks of a person, in words, and the least length.
+/// Returns the rules of a realm's `passwordPolicy` as sentences, and the minimum length.
 ///
-/// Parts that do not concern what is typed (hashing, expiry) are left out.
+/// Rules that do not constrain the input, such as hashing and expiry, are omitted.
 pub fn password_rules(t: &Messages, policy: &str) -> (Vec<String>, Option<u32>) {
     let mut rules = Vec::new();
     let mut min_length = None;

@@ -3,12 +3,12 @@
 use askama::Template;
 use keyraft_web::{Frame, Messages, Notice};
 
-/// One value that a field may take.
+/// An option of a select field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FieldOption {
-    /// What is posted.
+    /// The posted value.
     pub value: String,
-    /// What is read.
+    /// The displayed label.
     pub label: String,
 }
 
@@ -17,32 +17,32 @@ pub struct FieldOption {
 pub struct ProfileField {
     /// The attribute's name, which is also the field's.
     pub name: String,
-    /// What people call it.
+    /// The displayed label.
     pub label: String,
-    /// The value now, or what was typed.
+    /// The stored or submitted value.
     pub value: String,
     /// The input's type: `text`, `email`, `tel`, `url`, `number` or `date`.
     pub kind: &'static str,
     /// Whether it must be filled.
     pub required: bool,
-    /// Whether only others may change it.
+    /// Whether the user may not change it.
     pub read_only: bool,
     /// One sentence of help.
     pub hint: Option<String>,
-    /// What is wrong with the value.
+    /// The validation error.
     pub error: Option<String>,
-    /// The values it may take; empty when any text may be typed.
+    /// The allowed values; empty for free text.
     pub options: Vec<FieldOption>,
 }
 
 impl ProfileField {
-    /// A text field of that attribute.
+    /// Creates a text field for an attribute.
     pub fn text(name: &str, label: &str, value: &str) -> Self {
         let kind = if name == "email" { "email" } else { "text" };
         Self { name: name.into(), label: label.into(), value: value.into(), kind, ..Self::default() }
     }
 
-    /// What the browser may fill in by itself (HTML `autocomplete`).
+    /// Returns the value of the HTML `autocomplete` attribute.
     pub(super) fn purpose(&self) -> Option<&'static str> {
         Some(match self.name.as_str() {
             "username" => "username",
@@ -67,21 +67,21 @@ impl ProfileField {
     }
 }
 
-/// Asks for what the profile lacks, or shows it to be checked.
+/// Prompts the user to complete or review their profile.
 #[derive(Debug, Template)]
 #[template(path = "login/update_profile.html")]
 pub struct UpdateProfilePage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// What to say first.
+    /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
     /// The fields in the profile's order.
     pub fields: &'a [ProfileField],
-    /// Whether an application asked for it and the person may decline.
+    /// Whether the client requested the action, so that the user may cancel it.
     pub may_cancel: bool,
 }
 

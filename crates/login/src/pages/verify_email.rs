@@ -4,33 +4,33 @@ use askama::Template;
 use keyraft_model::UnixMs;
 use keyraft_web::{Frame, Messages, Notice, time};
 
-/// Says that a mail was sent, or asks whether to send one.
+/// Reports that a verification email was sent, or offers to send one.
 #[derive(Debug, Template)]
 #[template(path = "login/verify_email.html")]
 pub struct VerifyEmailPage<'a> {
-    /// The texts.
+    /// The localized messages.
     pub t: &'a Messages,
-    /// What stands around the page.
+    /// The page layout.
     pub frame: &'a Frame<'a>,
-    /// Where the form goes.
+    /// The URL that the form is posted to.
     pub action: &'a str,
-    /// The address.
+    /// The email address.
     pub email: &'a str,
-    /// What to say first.
+    /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
-    /// When the mail was sent, if it was.
+    /// The time at which the email was sent, if it was.
     pub sent: Option<UnixMs>,
-    /// Whether an application asked for it and the person may decline.
+    /// Whether the client requested the action, so that the user may cancel it.
     pub may_cancel: bool,
 }
 
 impl VerifyEmailPage<'_> {
-    /// When the mail was sent, for people.
+    /// Returns the time of sending in human-readable form.
     fn sent_readably(&self) -> String {
         self.sent.map(time::readable).unwrap_or_default()
     }
 
-    /// When the mail was sent, for programs.
+    /// Returns the time of sending in RFC 3339 format.
     fn sent_exactly(&self) -> String {
         self.sent.map(time::rfc3339).unwrap_or_default()
     }

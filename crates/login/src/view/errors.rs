@@ -1,4 +1,4 @@
-//! Pages for what cannot go on, each with a way out where there is one.
+//! The error pages of a login, each with a way to continue if there is one.
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -15,17 +15,17 @@ use keyraft_wire::oauth::redirect_uri;
 use super::{client_name, frame, texts};
 use crate::{arrival::Arrival, journey::Journey, login::Login, pages::ExpiredPage, protocol::Browser};
 
-/// An error of a login in progress. The restart link keeps the client's request.
+/// Renders an error of a login in progress. The restart link keeps the client's request.
 pub(crate) fn error(journey: &Journey, status: StatusCode, key: &str) -> Response {
     let t = texts(journey);
     let sentence = t.get(key).into_owned();
-    // There is a button that starts again: what remains to be said is only what that would not cure.
+    // The page has a restart button, so advice is shown only if restarting would not help.
     let advice = advice(&t, key, "").filter(|advice| *advice != t.get("goBackAndStartAgain"));
     log_refusal(status, key, "");
     page(journey, &t, status, &sentence, advice.as_deref())
 }
 
-/// The login asks for a step that cannot be taken here: which one, and whom to tell.
+/// Renders the error for an unavailable step, naming the step and the contact.
 pub(crate) fn step_not_available(journey: &Journey, name: &str) -> Response {
     let t = texts(journey);
     let sentence = t.with("stepNotAvailable", &[name]).into_owned();
@@ -43,7 +43,7 @@ pub(crate) fn not_member(journey: &Journey, organization: Option<&str>) -> Respo
     page(journey, &t, StatusCode::FORBIDDEN, &sentence, None)
 }
 
-/// Who is invited is a member already.
+/// Renders the error for an invited user who is already a member.
 pub(crate) fn already_member(journey: &Journey, username: &str, organization: &str) -> Response {
     let t = texts(journey);
     let sentence = t.with("orgMemberAlready", &[username, organization]).into_owned();
@@ -51,7 +51,7 @@ pub(crate) fn already_member(journey: &Journey, username: &str, organization: &s
     page(journey, &t, StatusCode::BAD_REQUEST, &sentence, None)
 }
 
-/// Somebody else is signed in on this browser.
+/// Renders the error for a browser in which another user is signed in.
 pub(crate) fn other_user(journey: &Journey, name: &str) -> Response {
     let t = texts(journey);
     let sentence = t.with("differentUserAuthenticated", &[name]).into_owned();
@@ -84,7 +84,7 @@ fn page(
     Page::new(&page, t).status(status).into_response()
 }
 
-/// The form was of another step: two ways on, both with the same client's request.
+/// Renders the page for a form of another step, with links to continue or restart the same request.
 pub(crate) fn page_expired(journey: &Journey, execution: &str) -> Response {
     let t = texts(journey);
     let client = client_name(&journey.browser, &t);
@@ -95,7 +95,7 @@ pub(crate) fn page_expired(journey: &Journey, execution: &str) -> Response {
     journey.with_cookies(Page::new(&page, &t).into_response())
 }
 
-/// What cannot be known now: 503, with when to come back. Never a "no".
+/// Renders a 503 with `Retry-After`. An outage is never reported as a denial.
 pub(crate) fn unavailable(browser: &Browser, error: &Error) -> Response {
     let t = super::messages(browser, None);
     let client = client_name(browser, &t);
@@ -103,7 +103,7 @@ pub(crate) fn unavailable(browser: &Browser, error: &Error) -> Response {
     fail(&t, &frame, browser.origin.at, error)
 }
 
-/// The same where no realm could be read.
+/// Like [`unavailable`] if the realm could not be loaded.
 pub(crate) fn unavailable_without_realm(headers: &HeaderMap, at: UnixMs, error: &Error) -> Response {
     let t = Messages::without_realm(&Locales::read(headers, &keyraft_web::Fields::default()));
     fail(&t, &Frame::new(&t, "", ""), at, error)
@@ -127,7 +127,7 @@ fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -> Response 
     };
     let source = std::error::Error::source(error).map(ToString::to_string);
     if status.is_server_error() {
-        tracing::error!(%error, source, "a login could not go on");
+        tracing::error!(%error, source, "login failed with an internal error");
     }
     let (sentence, advice) = (t.get(key), advice(t, key, ""));
     let advice = advice.as_deref();
@@ -139,12 +139,12 @@ fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -> Response 
     response
 }
 
-/// No such realm.
+/// Renders the 404 for an unknown realm.
 pub(crate) fn no_realm(headers: &HeaderMap) -> Response {
     failure::no_page(headers, None, "Realm does not exist")
 }
 
-/// The browser lost its cookies, or never had any. Where the request can still be read, it starts again.
+/// Renders the error for missing cookies, with a restart link if the request can still be read.
 pub(crate) async fn cookies_missing(arrival: &Arrival, login: &Login) -> Response {
     let client_id = arrival.query.filled("client_id").unwrap_or_default();
     let client = login.parts().core.client(&arrival.realm, client_id).await.ok().flatten();
@@ -161,19 +161,19 @@ pub(crate) async fn cookies_missing(arrival: &Arrival, login: &Login) -> Respons
     plain(arrival, StatusCode::BAD_REQUEST, "cookieNotFoundMessage", ways)
 }
 
-/// The realm or the client was switched off meanwhile.
+/// Renders the error for a realm or client that was disabled during the login.
 pub(crate) fn disabled(arrival: &Arrival, client: &ClientView) -> Response {
     let key = if client.client.enabled { "realmNotEnabledMessage" } else { "clientDisabledMessage" };
     let back = home(client, &arrival.realm, &arrival.origin);
     plain(arrival, StatusCode::BAD_REQUEST, key, Ways { restart: None, back: back.as_deref() })
 }
 
-/// An error where there is no login in progress.
+/// Renders an error outside a login in progress.
 pub(crate) fn error_at(arrival: &Arrival, status: StatusCode, key: &str) -> Response {
     plain(arrival, status, key, Ways::default())
 }
 
-/// The same, with the way back to an application.
+/// Like [`error_at`], with a link back to the client.
 pub(crate) fn error_with_way_back(
     arrival: &Arrival,
     status: StatusCode,
@@ -184,14 +184,14 @@ pub(crate) fn error_with_way_back(
     plain(arrival, status, key, Ways { restart: None, back: back.as_deref() })
 }
 
-/// The ways out of a page.
+/// The links that an error page offers.
 #[derive(Clone, Copy, Debug, Default)]
 struct Ways<'a> {
     restart: Option<&'a str>,
     back: Option<&'a str>,
 }
 
-/// Where an application lives, if it says so.
+/// Returns the client's home URL, if it has one.
 pub(super) fn home(client: &ClientView, realm: &RealmView, origin: &RequestOrigin) -> Option<String> {
     let (root, base) = (client.client.root_url.as_deref(), client.client.base_url.as_deref());
     redirect_uri::home(root, base, origin.realm_base(&realm.realm))

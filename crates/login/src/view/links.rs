@@ -1,4 +1,4 @@
-//! Pages that mailed links lead to.
+//! The pages of emailed links.
 
 use axum::response::{IntoResponse as _, Response};
 use keyraft_web::{Link, Page, mail::action_name, pages::InfoPage};
@@ -6,18 +6,18 @@ use keyraft_web::{Link, Page, mail::action_name, pages::InfoPage};
 use super::{client_name, errors::home, frame, texts};
 use crate::{journey::Journey, pages::ConfirmLinkPage};
 
-/// What a person confirms before a link does something.
+/// The subject of a link's confirmation page.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Confirmation<'a> {
-    /// That an address is his.
+    /// Verifying an email address.
     Address(&'a str),
-    /// That he wants to do what an administrator asks for, by the names of required actions.
+    /// Performing the required actions that an administrator requested, by name.
     Actions(&'a [String]),
-    /// That he wants to be a member of an organization, by its name.
+    /// Joining the organization with this name.
     Membership(&'a str),
 }
 
-/// Asks before a link does something; `href` does it.
+/// Renders the confirmation page; `href` confirms.
 pub(crate) fn confirm_link(journey: &Journey, what: Confirmation<'_>, href: &str) -> Response {
     let t = texts(journey);
     let client = client_name(&journey.browser, &t);
@@ -47,13 +47,13 @@ pub(crate) fn confirm_link(journey: &Journey, what: Confirmation<'_>, href: &str
     Page::new(&page, &t).into_response()
 }
 
-/// An address is confirmed; `already`: it was so before.
+/// Renders the "email verified" page; `already` means that it was verified before.
 pub(crate) fn email_verified(journey: &Journey, back: Option<&str>, already: bool) -> Response {
     let detail = if already { "emailVerifiedAlreadyMessage" } else { "emailVerifiedMessage" };
     info(journey, "emailVerifiedMessageHeader", detail, back)
 }
 
-/// All that a link asked for is done.
+/// Renders the page that follows the last action of a link.
 pub(crate) fn account_updated(journey: &Journey, back: Option<&str>) -> Response {
     info(journey, "accountUpdatedTitle", "accountUpdatedMessage", back)
 }
@@ -65,7 +65,7 @@ fn info(journey: &Journey, heading: &str, detail: &str, back: Option<&str>) -> R
     let (heading, detail) = (t.get(heading), t.get(detail));
     let text = t.with("backTo", &[&client]);
     let account = format!("{}/account/", journey.browser.origin.issuer(&journey.browser.realm.realm));
-    // Never without a way on: who came by a link of no application goes to his own pages.
+    // Without a client to return to, link to the account pages.
     let browser = &journey.browser;
     let home = home(&browser.client, &browser.realm, &browser.origin);
     let href = back.or(home.as_deref()).unwrap_or(&account);

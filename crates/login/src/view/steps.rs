@@ -120,7 +120,7 @@ pub(crate) fn name_of(journey: &Journey) -> &str {
     if journey.tab.attempted.is_empty() { signed_in } else { &journey.tab.attempted }
 }
 
-/// The user name to fill in: what was typed, what the application hints at, or what this browser remembers.
+/// Returns the username to prefill: the entered one, the client's `login_hint`, or the remembered one.
 pub(crate) fn name_to_fill(journey: &Journey) -> String {
     if !journey.tab.attempted.is_empty() {
         return journey.tab.attempted.clone();

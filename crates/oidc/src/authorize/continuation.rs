@@ -1,7 +1,7 @@
-//! What an authorization request asked for, from the request to its answer.
+//! The state of a validated authorization request while the login runs.
 //!
-//! Login carries it sealed and unread. It holds what passed the gates. A link that carries it does not grow old, so
-//! what protects the client is asked again on the way back.
+//! The login carries it sealed and opaque. A link that contains it never expires, so the checks that protect the client
+//! are repeated at the end.
 
 use keyraft_cluster::command::{Challenge, Hash};
 use keyraft_cluster::session::Notes;
@@ -19,25 +19,25 @@ use crate::par::Ticket;
 use crate::tokens::GrantedScopes;
 use crate::{acr, notes};
 
-/// A request on its way through login.
+/// A validated authorization request whose login is in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Continuation {
-    /// Where the answer goes: proven.
+    /// The validated redirect URI.
     pub redirect_uri: String,
-    /// Whether the request named it; then the token request must name it too (RFC 6749 section 4.1.3).
+    /// Whether the request included `redirect_uri`, in which case the token request must too (RFC 6749 section 4.1.3).
     is_redirect_uri_sent: bool,
     mode: Mode,
     wanted: Wanted,
     state: Option<String>,
     nonce: Option<String>,
-    /// Words of the granted scopes.
+    /// The granted scopes, space-separated.
     pub scope: String,
     challenge: Option<Bound>,
-    /// The names by which levels of authentication were asked for: tokens use the same.
+    /// The requested `acr` values; tokens use the same names.
     pub acr: Vec<String>,
-    /// The device that waits for the answer, by its user code.
+    /// The user code hash of the device that waits for this login.
     pub device: Option<Hash>,
-    /// Thumbprint of the key that redeems the code.
+    /// The thumbprint of the key that must redeem the code.
     key: Option<String>,
     /// The alias of the browser flow that a client policy selected.
     pub flow: Option<String>,
@@ -47,7 +47,7 @@ pub struct Continuation {
     pub(crate) pushed: Option<Ticket>,
 }
 
-/// SHA-256 of the verifier that a challenge asks for; none for a challenge that no verifier meets.
+/// Returns the SHA-256 that a PKCE verifier must have; `None` if no verifier can match.
 pub fn hash_of(challenge: &str, method: Method) -> Option<Hash> {
     match method {
         Method::Plain => Some(digest::sha256(challenge.as_bytes())),
@@ -55,11 +55,11 @@ pub fn hash_of(challenge: &str, method: Method) -> Option<Hash> {
     }
 }
 
-/// SHA-256 that the verifier must have; none for a challenge that no verifier meets.
+/// The SHA-256 that a PKCE verifier must have; `None` if no verifier can match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Bound(Option<[u8; 32]>);
 
-/// [`ResponseMode`] as it is sealed: its place in the list of all.
+/// The sealed form of a [`ResponseMode`]: its index in the list of all modes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Mode(u8);
 
@@ -70,8 +70,7 @@ impl From<ResponseMode> for Mode {
     }
 }
 
-/// [`ResponseType`] as it is sealed: a bit for each thing that is wanted, none for only the proof that somebody signed
-/// in (`response_type=none`).
+/// The sealed form of a [`ResponseType`]: one bit per value, and no bits for `response_type=none`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Wanted(u8);
 
@@ -89,7 +88,7 @@ impl From<ResponseType> for Wanted {
 }
 
 impl Continuation {
-    /// What is needed of a request that passed the gates.
+    /// Captures a validated request.
     pub fn new(request: &AuthorizationRequest, passed: &Passed, scopes: &GrantedScopes<'_>) -> Self {
         let challenge = request.code_challenge.as_deref();
         let challenge = challenge.map(|challenge| Bound(hash_of(challenge, passed.method)));
@@ -111,25 +110,26 @@ impl Continuation {
         }
     }
 
-    /// The same, with the names by which levels of authentication were asked for.
+    /// Sets the requested `acr` values.
     #[must_use]
     pub fn called(self, acr: Vec<String>) -> Self {
         Self { acr, ..self }
     }
 
-    /// The same, with the client policies that it passed and the browser flow that they selected.
+    /// Sets the client policies that the request passed and the browser flow that they selected.
     #[must_use]
     pub fn with_policies(self, policies: &ClientPolicies, flow: Option<String>) -> Self {
         Self { flow, policies: policies.fingerprint(), ..self }
     }
 
-    /// The same, with the pushed request that it came from.
+    /// Sets the pushed request that it came from.
     #[must_use]
     pub(crate) fn with_pushed(self, pushed: Option<Ticket>) -> Self {
         Self { pushed, ..self }
     }
 
-    /// For somebody whom no application sent: to a page of ours, with a code that nobody redeems.
+    /// Creates the state of a login that no client started. It ends at one of our pages, with a code that is never
+    /// redeemed.
     pub fn to_page(redirect_uri: String, scope: String) -> Self {
         Self {
             redirect_uri,
@@ -149,7 +149,7 @@ impl Continuation {
         }
     }
 
-    /// For whom a device waits under that user code.
+    /// Creates the state of a login for the device with this user code.
     pub fn to_device(user_code: Hash, scope: String) -> Self {
         Self {
             wanted: Wanted(0),
@@ -159,7 +159,7 @@ impl Continuation {
         }
     }
 
-    /// As bytes, for login to carry.
+    /// Serializes the state for the login.
     ///
     /// # Errors
     ///
@@ -174,20 +174,22 @@ impl Continuation {
         postcard::from_bytes(bytes).or_else(|_| postcard::from_bytes(&[bytes, &[0, 0, 0, 0]].concat())).ok()
     }
 
-    /// Whether an application's request stands behind it, not a device or a page of ours.
+    /// Whether a client's authorization request started the login, rather than a device or one of our pages.
     fn is_asked(&self) -> bool {
         let is_to_page = self.challenge == Some(Bound(None)) && self.wanted == Wanted(Wanted::CODE);
         self.device.is_none() && !(is_to_page && self.state.is_none())
     }
 
-    /// Whether the client has given its redirect URI up since: that address may be somebody else's by now.
+    /// Whether the client has since removed the redirect URI, which may now belong to someone else.
     pub fn leads_astray(&self, browser: &Browser) -> bool {
         let base = browser.origin.realm_base(&browser.realm.realm);
         self.is_asked() && !gates::is_redirect_uri(&browser.client.client, base, &self.redirect_uri)
     }
 
-    /// Whether the client has come to need PKCE, a level of authentication or client policies that the request did not
-    /// meet then. A sealed request does not expire, so a saved login URL would otherwise evade them.
+    /// Whether the client now requires PKCE, a level of authentication or client policies that the request did not
+    /// meet.
+    ///
+    /// A sealed request does not expire, so a saved login URL would otherwise evade them.
     pub fn asks_too_little(&self, browser: &Browser, request: &LoginRequest) -> bool {
         let Browser { realm, client, .. } = browser;
         let lacks_pkce = self.challenge.is_none()
@@ -203,12 +205,12 @@ impl Continuation {
         }
     }
 
-    /// The redirect URI as the token request must repeat it.
+    /// Returns the redirect URI that the token request must repeat.
     pub fn sent_redirect_uri(&self) -> Option<String> {
         self.is_redirect_uri_sent.then(|| self.redirect_uri.clone())
     }
 
-    /// What the login's event says of the request.
+    /// Returns the request's details for login events.
     pub fn told(&self) -> Vec<(&'static str, String)> {
         if self.device.is_some() {
             let told =
@@ -229,7 +231,7 @@ impl Continuation {
         self.challenge.map(|bound| Challenge(bound.0))
     }
 
-    /// What the code carries to the token endpoint.
+    /// Returns the notes that the code carries to the token endpoint.
     pub fn code_notes(&self) -> Notes {
         let nonce = self.nonce.clone().map(|nonce| (notes::NONCE.to_owned(), nonce));
         let key = self.key.clone().map(|key| (notes::KEY.to_owned(), key));
@@ -240,7 +242,7 @@ impl Continuation {
         ResponseMode::ALL.get(usize::from(self.mode.0)).copied().unwrap_or_default()
     }
 
-    /// What the client asked for.
+    /// Returns the response type.
     pub const fn kind(&self) -> ResponseType {
         let Wanted(bits) = self.wanted;
         ResponseType {
@@ -251,17 +253,17 @@ impl Continuation {
         }
     }
 
-    /// The client's own reminder.
+    /// Returns the `state` parameter.
     pub fn state(&self) -> Option<&str> {
         self.state.as_deref()
     }
 
-    /// What its ID token repeats.
+    /// Returns the `nonce` parameter.
     pub fn nonce(&self) -> Option<&str> {
         self.nonce.as_deref()
     }
 
-    /// The answer for somebody who signed in.
+    /// Builds the response to a successful login.
     pub fn success(
         &self,
         browser: &Browser,
@@ -284,7 +286,7 @@ impl Continuation {
             .with("code", self.kind().code.then_some(granted.secret))
     }
 
-    /// The answer with an error.
+    /// Builds an error response.
     pub fn error(&self, browser: &Browser, code: ErrorCode) -> Answer {
         let issuer = browser.origin.issuer(&browser.realm.realm);
         let back =

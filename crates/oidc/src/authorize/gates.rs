@@ -1,8 +1,7 @@
-//! The gates that an authorization request passes, in an order that matters.
+//! Validates an authorization request. The order of the checks matters.
 //!
-//! First who asks and where the answer may go: until both are proven nobody is redirected, whatever else is wrong.
-//! Then what is asked for. `GATES` is the table of the second part; each gate sees a request whose client and
-//! redirect URI are good.
+//! The client and the redirect URI come first: until both are validated, no error is redirected. `CHECKS` lists the
+//! remaining checks, each of which sees a request with a valid client and redirect URI.
 
 use std::borrow::Cow;
 
@@ -30,106 +29,106 @@ const IMPLICIT_FLOW_OFF: &str = "Client is not allowed to initiate browser login
 const BOUND_TOKENS_ONLY: &str =
     "DPoP is not supported for implicit nor hybrid flows. Client requires DPoP bound access tokens.";
 
-/// The way back to the client, once it is proven.
+/// The validated destination of an authorization response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Back {
-    /// Where the client may be answered.
+    /// The redirect URI.
     pub redirect_uri: String,
-    /// How.
+    /// The response mode.
     pub mode: ResponseMode,
-    /// The client's own reminder.
+    /// The `state` parameter.
     pub state: Option<String>,
 }
 
-/// What the gates found out.
+/// The result of a successful validation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Passed {
-    /// The way back.
+    /// The destination of the response.
     pub back: Back,
-    /// What is asked for.
+    /// The response type.
     pub kind: ResponseType,
-    /// How the PKCE challenge, if there is one, was made.
+    /// The PKCE method, if there is a challenge.
     pub method: Method,
 }
 
-/// Why a request goes no further.
+/// An error of the authorization endpoint.
 #[derive(Debug, thiserror::Error)]
 pub enum AuthorizeError {
-    /// The request came over plain http from outside.
+    /// The realm requires HTTPS for this request.
     #[error("https is required")]
     Plain,
     /// The realm is disabled.
     #[error("realm is disabled")]
     RealmDisabled,
-    /// Nobody can say which client asks, or for what.
+    /// The client id or another parameter cannot be parsed.
     #[error(transparent)]
     Unreadable(Unreadable),
-    /// No such client.
+    /// The client does not exist.
     #[error("client is unknown")]
     ClientUnknown,
     /// The client is disabled.
     #[error("client is disabled")]
     ClientDisabled,
-    /// The client speaks another protocol.
-    #[error("client speaks another protocol")]
+    /// The client uses another protocol.
+    #[error("client uses another protocol")]
     Protocol,
-    /// The client only reads tokens.
+    /// The client is bearer-only.
     #[error("client is bearer-only")]
     BearerOnly,
-    /// What is asked for cannot be taken from its request object.
+    /// The request object is invalid.
     #[error(transparent)]
     RequestObject(#[from] RequestObjectError),
-    /// Not one of the client's redirect URIs.
-    #[error("redirect_uri is none of the client's")]
+    /// The redirect URI is not registered for the client.
+    #[error("redirect_uri is not registered for this client")]
     RedirectUri,
-    /// The pushed request that is named was used, is too old, or is another client's.
+    /// The pushed request was used, has expired or belongs to another client.
     #[error("request_uri names no request that waits")]
     PushedGone,
-    /// An essential `acr` that nobody can reach.
+    /// An essential `acr` cannot be reached.
     #[error("claims ask for an unknown acr")]
     Claims,
-    /// Nobody may register.
-    #[error("registration is off")]
+    /// Registration is disabled.
+    #[error("registration is disabled")]
     RegistrationOff,
-    /// Nobody may reset his password.
-    #[error("resetting passwords is off")]
+    /// Password reset is disabled.
+    #[error("password reset is disabled")]
     ResetOff,
-    /// The client's tokens would be less protected than was configured: it is told what is missing.
+    /// The client's tokens would be less protected than configured; the response names the missing feature.
     #[error("{1:?}")]
     Unprotected(Back, Option<Cow<'static, str>>),
     /// A client policy refuses the request. The client is notified if its redirect URI was verified by then.
     #[error("{1}")]
     Policy(Option<Box<Back>>, Violation),
-    /// Something that the client is told.
+    /// An error that is redirected to the client.
     #[error("{1:?} {2:?}")]
     Told(Back, ErrorCode, Option<Cow<'static, str>>),
-    /// Something behind us failed.
-    #[error("something behind us failed")]
+    /// An internal error.
+    #[error("internal error")]
     Failure(#[from] Error),
 }
 
-/// The public face of an error.
+/// The public presentation of an error.
 #[derive(Debug)]
 pub enum Face<'a> {
-    /// A page: nobody may be redirected.
+    /// An error page, because no redirect is allowed.
     Page(Sentence),
     /// A page with an error description that has no message key.
     Description(&'a str),
-    /// A page that says that we are at fault.
+    /// The page for an internal error.
     Failure(&'a Error),
-    /// The way back to the client.
+    /// An error redirect to the client.
     Redirect(&'a Back, ErrorCode, Option<&'a str>),
 }
 
 impl AuthorizeError {
-    /// What the world sees.
+    /// Returns the public presentation of this error.
     pub fn face(&self) -> Face<'_> {
         Face::Page(match self {
             Self::Plain => {
                 Sentence { status: StatusCode::FORBIDDEN, key: "httpsRequiredMessage", argument: "" }
             }
             Self::RealmDisabled => Sentence::bad_request("realmNotEnabledMessage"),
-            // Keycloak's sentence names no parameter; what stands below it does.
+            // Keycloak's message names no parameter; the advice below it does.
             Self::Unreadable(Unreadable::ClientId) => Sentence::about("invalidRequestMessage", "client_id"),
             Self::Unreadable(Unreadable::MaxAge) => Sentence::about("invalidRequestMessage", "max_age"),
             Self::PushedGone => Sentence::about("invalidRequestMessage", "request_uri"),
@@ -165,11 +164,11 @@ impl AuthorizeError {
     }
 }
 
-/// Whether the realm answers at all.
+/// Checks that the realm accepts the request.
 ///
 /// # Errors
 ///
-/// It is disabled, or must be asked over https.
+/// The realm is disabled or requires HTTPS.
 pub fn check_realm(asked: &Asked) -> Result<(), AuthorizeError> {
     if !asked.is_secure_enough() {
         return Err(AuthorizeError::Plain);
@@ -177,11 +176,11 @@ pub fn check_realm(asked: &Asked) -> Result<(), AuthorizeError> {
     if asked.realm.realm.enabled { Ok(()) } else { Err(AuthorizeError::RealmDisabled) }
 }
 
-/// Whether the client may send browsers here.
+/// Checks that the client may use the authorization endpoint.
 ///
 /// # Errors
 ///
-/// It may not.
+/// The client is disabled, bearer-only or of another protocol.
 pub fn check_client(client: &Client) -> Result<(), AuthorizeError> {
     if !client.enabled {
         return Err(AuthorizeError::ClientDisabled);
@@ -192,7 +191,7 @@ pub fn check_client(client: &Client) -> Result<(), AuthorizeError> {
     if client.bearer_only { Err(AuthorizeError::BearerOnly) } else { Ok(()) }
 }
 
-/// What a gate sees.
+/// The input of a check.
 struct View<'a> {
     asked: &'a Asked,
     client: &'a ClientView,
@@ -200,24 +199,24 @@ struct View<'a> {
     kind: ResponseType,
 }
 
-/// Why a gate is shut: what the client is told.
+/// The error code and description of a failed check.
 pub(crate) type Shut = (ErrorCode, Option<Cow<'static, str>>);
 
 fn invalid(description: &'static str) -> Shut {
     (ErrorCode::InvalidRequest, Some(Cow::Borrowed(description)))
 }
 
-/// One row of the table.
+/// One check.
 type Gate = fn(&View<'_>) -> Result<(), Shut>;
 
-/// The gates behind the redirect URI, in their order.
+/// The checks that follow the redirect URI, in order.
 const GATES: [Gate; 6] = [pushed_only, contradictions, duplicates, granted_scopes, nonce, resource];
 
-/// Leads a request of a good client through the gates.
+/// Validates the request of a client that passed [`check_client`].
 ///
 /// # Errors
 ///
-/// The first gate that is shut.
+/// The first check that fails.
 pub fn pass(
     asked: &Asked,
     client: &ClientView,
@@ -250,7 +249,7 @@ fn check_redirect_uri(
 ) -> Result<String, AuthorizeError> {
     match &request.redirect_uri {
         Some(uri) if is_redirect_uri(client, asked.base_url(), uri) => Ok(uri.clone()),
-        // OpenID Connect demands the parameter; OAuth does not where there is only one URI.
+        // OpenID Connect requires the parameter; OAuth does not if only one URI is registered.
         None if !scope::is_openid(request.scope.as_deref()) => {
             let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), asked.base_url());
             let uris = RedirectUris { patterns: &client.redirect_uris, root_url: &root_url };
@@ -260,14 +259,14 @@ fn check_redirect_uri(
     }
 }
 
-/// Whether somebody may be sent to that address for a client; `base` is the server's own for this realm.
+/// Whether a redirect URI is allowed for the client; `base` is the server's base URL for this realm.
 pub fn is_redirect_uri(client: &Client, base: &str, uri: &str) -> bool {
     let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), base);
     let uris = RedirectUris { patterns: &client.redirect_uris, root_url: &root_url };
     uris.allow_redirect(uri)
 }
 
-/// Reads `response_type` and `response_mode`. `mode` is how to say what is wrong: the query until it is known.
+/// Parses `response_type` and `response_mode`. `mode` is the mode for error responses: `query` until it is known.
 fn response_type(
     client: &Client,
     request: &AuthorizationRequest,
@@ -282,7 +281,7 @@ fn response_type(
         ResponseMode::Query if kind.is_front_channel() => {
             return Err(invalid("Response_mode 'query' not allowed for implicit or hybrid flow"));
         }
-        // None is encrypted here.
+        // Encrypted responses are not supported.
         ResponseMode::QueryJwt if kind.is_front_channel() => {
             return Err(invalid(
                 "Response_mode 'query.jwt' is allowed only when the authorization response token is encrypted",
@@ -296,14 +295,14 @@ fn response_type(
     }
 }
 
-/// What the client hears if it asks for a flow that is switched off for it.
+/// Returns the error description if the client has the requested flow disabled.
 pub(super) fn flow_that_is_off(client: &Client, kind: ResponseType) -> Option<&'static str> {
     if (kind.code || kind.none) && !client.standard_flow_enabled {
         Some(STANDARD_FLOW_OFF)
     } else if kind.is_front_channel() && !client.implicit_flow_enabled {
         Some(IMPLICIT_FLOW_OFF)
     } else if kind.is_front_channel() && client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
-        // No proof comes through the browser: the token would serve whoever finds it.
+        // The front channel carries no `DPoP` proof, so the token would be a bearer token.
         Some(BOUND_TOKENS_ONLY)
     } else {
         None
@@ -319,12 +318,13 @@ fn pushed_only(view: &View<'_>) -> Result<(), Shut> {
     Ok(())
 }
 
-/// Another program on the way may have read the type that stands outside (OpenID Connect Core section 6.1).
+/// Rejects a `response_type` that differs from the request object's: an intermediary may have read the outer one
+/// (OpenID Connect Core section 6.1).
 fn contradictions(view: &View<'_>) -> Result<(), Shut> {
     if view.request.contradicts { Err(invalid("Parameter response_type does not match")) } else { Ok(()) }
 }
 
-/// Which of two values was meant nobody can say; another program behind the client may have read the other.
+/// Prevents parameter pollution: another component may have read the other value.
 fn duplicates(view: &View<'_>) -> Result<(), Shut> {
     if view.request.duplicated { Err(invalid("duplicated parameter")) } else { Ok(()) }
 }
@@ -344,7 +344,7 @@ fn nonce(view: &View<'_>) -> Result<(), Shut> {
     Ok(())
 }
 
-/// A resource that is none is refused (RFC 8707 section 2); tokens say nothing of one that could be.
+/// Rejects a malformed `resource` (RFC 8707 section 2). A valid one has no effect on tokens.
 fn resource(view: &View<'_>) -> Result<(), Shut> {
     match view.request.resource.as_deref() {
         Some(uri) if !is_resource(uri) => Err((
@@ -355,7 +355,7 @@ fn resource(view: &View<'_>) -> Result<(), Shut> {
     }
 }
 
-/// Whether tokens are asked for and no code, which is all that PKCE protects.
+/// Whether tokens are requested without a code, in which case PKCE protects nothing.
 pub(super) fn is_implicit(kind: ResponseType) -> bool {
     kind.is_front_channel() && !kind.code
 }
@@ -365,11 +365,11 @@ pub(super) fn required_method(client: &ClientView) -> Option<&str> {
     client.client.attribute(client_attribute::PKCE_CODE_CHALLENGE_METHOD)
 }
 
-/// PKCE (RFC 7636): what the client must send, and whether it did.
+/// Checks the request against the client's PKCE requirements (RFC 7636).
 ///
 /// # Errors
 ///
-/// What it is told.
+/// The error for the client.
 pub(crate) fn proof(client: &ClientView, request: &AuthorizationRequest) -> Result<Method, Shut> {
     let required = required_method(client);
     let challenge = request.code_challenge.as_deref();

@@ -28,7 +28,7 @@ pub(crate) async fn post(asked: Asked, Form(form): Form) -> Response {
     show(&asked, &form)
 }
 
-/// Anybody can link to this page, so it never repeats free text (content spoofing).
+/// Prevents content spoofing: anyone can link to this page, so it never repeats free text.
 fn show(asked: &Asked, response: &Fields) -> Response {
     let Some(code) = response.get("code").filter(|code| is_code(code)) else {
         let sentence = match response.get("error") {

@@ -1,4 +1,4 @@
-//! Answers for whom login sends back: what a person's sign-in brings to the client that asked for it.
+//! Implements the login's `Protocol`: turns a finished login into the authorization response.
 
 use std::future::ready;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::tokens::front_channel::{self, FrontTokens, Wanted};
 use crate::tokens::{GrantedScopes, Plans, Sources};
 use crate::{acr, backchannel, code, device, notes};
 
-/// The protocol that login answers for.
+/// OpenID Connect as a login protocol.
 #[derive(Debug)]
 pub struct OpenIdConnect {
     core: Core,
@@ -45,10 +45,11 @@ impl Protocol for OpenIdConnect {
         finished: &Finished,
         sid: &str,
     ) -> Result<Grant, Refused> {
-        // What cannot be read is refused like any other request, which says so.
+        // An unreadable continuation is rejected like any other invalid request.
         let asked = Continuation::from_bytes(&request.continuation).ok_or(Refused::NotAllowed)?;
         let (realm, client) = (&browser.realm.realm, &browser.client.client);
-        // The switch may have been turned while the person typed; a device has one of its own, which its poll asks.
+        // The flow may have been disabled during the login. The device grant has its own setting, which each poll
+        // checks.
         if asked.device.is_none() && gates::flow_that_is_off(client, asked.kind()).is_some() {
             return Err(Refused::NotAllowed);
         }
@@ -109,7 +110,7 @@ impl Protocol for OpenIdConnect {
         LoginRequest {
             client_id: browser.client.client.client_id.clone(),
             scopes: scopes.ids(),
-            // What cannot be written is read as broken, and the person starts anew.
+            // If serialization fails, the empty continuation is later rejected and the user starts again.
             continuation: continuation.to_bytes().unwrap_or_default(),
             ..LoginRequest::default()
         }
@@ -198,12 +199,12 @@ impl Protocol for OpenIdConnect {
 }
 
 impl OpenIdConnect {
-    /// Answers over `core`.
+    /// Creates the protocol.
     pub fn new(core: Core) -> Self {
         Self { core, plans: Plans::default() }
     }
 
-    /// The tokens that travel beside the code, or instead of it.
+    /// Issues the front-channel tokens, which accompany or replace the code.
     async fn tokens(
         &self,
         browser: &Browser,
@@ -229,7 +230,7 @@ impl OpenIdConnect {
         front_channel::issue(Sources { core: &self.core, plans: &self.plans }, wanted).await
     }
 
-    /// The way back to the client, with an answer as its mode wants it.
+    /// Sends the response to the client, signed if its mode requires it.
     async fn respond_sealed(&self, browser: &Browser, request: &LoginRequest, answer: Answer) -> Response {
         let issuer = browser.origin.issuer(&browser.realm.realm);
         let client = &browser.client.client;
@@ -239,14 +240,14 @@ impl OpenIdConnect {
         }
     }
 
-    /// The state of a request of an older version, which nobody can read any more: the person starts anew.
+    /// Shows the error for an unreadable continuation of an older version; the user must start again.
     fn broken(browser: &Browser) -> Response {
         let sentence = Sentence::bad_request("invalidRequestMessage");
         pages::error(&asked_again(browser), &Fields::default(), sentence)
     }
 }
 
-/// On to a page of ours, or to one that says why there is none.
+/// Redirects to one of our pages, or shows an error page.
 fn to_page(browser: &Browser, page: Result<String, Error>) -> Response {
     match page {
         Ok(page) => redirect(StatusCode::FOUND, &page),
@@ -258,11 +259,11 @@ fn failure(browser: &Browser, error: &Error) -> Response {
     pages::failure(&asked_again(browser), &Fields::default(), error)
 }
 
-/// The answer with the tokens that were asked for, in Keycloak's order.
+/// Adds the requested tokens to the response, in Keycloak's order.
 fn with_tokens(answer: Answer, kind: ResponseType, tokens: &FrontTokens) -> Answer {
     let answer = answer.with("id_token", tokens.id_token.as_deref());
     let Some(access_token) = tokens.access_token.as_deref() else { return answer };
-    // Only a signed answer has room to say what a lone token is good for.
+    // Only a signed response includes the scope of a lone access token.
     let scope = (answer.mode().is_signed() && !kind.code && !kind.id_token).then_some(tokens.scope.as_str());
     answer
         .with("access_token", Some(access_token))

@@ -1,5 +1,4 @@
-//! Request objects (RFC 9101, OpenID Connect Core section 6): what a client asks for, in a token of its own that it may
-//! sign.
+//! Request objects (RFC 9101, OpenID Connect Core section 6): authorization requests in a JWT that the client may sign.
 //!
 //! The object's claims override the parameters around it, except that the client and the response type may not differ.
 //! If the client must send signed objects, most outer parameters are ignored (RFC 9101 section 6.3).
@@ -15,7 +14,7 @@ use crate::asked::Asked;
 use crate::client_keys::{self, SYMMETRIC};
 use crate::client_times::Times;
 
-/// The setting that is content with a request that was pushed.
+/// The value of the setting that a pushed request satisfies.
 const BY_ADDRESS: &str = "request_uri only";
 
 /// The outer parameters that count even for a client that must sign: OpenID Connect Core section 6.1 requires the first
@@ -26,52 +25,52 @@ const OUTER: [&str; 5] = ["client_id", "response_type", "scope", "request", "req
 const PROTECTIVE: [&str; 7] =
     ["acr_values", "claims", "code_challenge", "code_challenge_method", "dpop_jkt", "max_age", "prompt"];
 
-/// How far the client's clock may be off.
+/// The allowed clock skew.
 const SKEW_SECS: i64 = 15;
 
-/// Why a request cannot be taken from its object. Nobody may be redirected: where to is in the object.
+/// An invalid request object. It is never redirected, because the redirect URI is in the object.
 #[derive(Debug, thiserror::Error)]
 pub enum RequestObjectError {
-    /// By value and by reference: they may differ.
+    /// Both `request` and `request_uri` are present.
     #[error("Illegal to use both 'request' and 'request_uri' parameters together")]
     Both,
-    /// The client's setting `request.object.required` asks for one that is not there.
+    /// The client's `request.object.required` setting requires an object that is missing.
     #[error("The client must send its request as '{0}'")]
     Required(String),
-    /// Not one of the client's `request.uris`.
+    /// The URI is not one of the client's `request.uris`.
     #[error("Specified 'request_uri' not allowed for this client.")]
     Foreign,
-    /// Nothing could be fetched from there.
+    /// The object could not be fetched.
     #[error("The request object was not fetched: {0}")]
     Unreachable(#[from] OutboundError),
-    /// No signed token, or none that this client signs.
+    /// The object is not a JWT, or the client did not sign it.
     #[error("Failed to verify signature on 'request' object")]
     Signature,
-    /// Too old, or of the future (RFC 7519 sections 4.1.4 and 4.1.5).
+    /// The object has expired or is not valid yet (RFC 7519 sections 4.1.4 and 4.1.5).
     #[error("The request object is not active")]
     NotActive,
     /// It was signed for another authorization server (RFC 7519 section 4.1.3).
     #[error("Invalid parameter in the 'request' object: aud")]
     Audience,
-    /// Something behind us failed.
+    /// An internal error.
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
-    /// Another algorithm than the client's setting `request.object.signature.alg`.
+    /// The algorithm differs from the client's `request.object.signature.alg`.
     #[error("Request object signed with different algorithm than client requested algorithm")]
     Algorithm,
-    /// It speaks for another client.
+    /// The object names another client.
     #[error("The client_id parameter doesn't match the one from OIDC 'request' or 'request_uri'")]
     OtherClient,
     /// A client that must sign has sent a protective parameter only outside the object.
     #[error("The parameter '{0}' must be inside the request object")]
     Unsigned(&'static str),
-    /// It points to yet another.
+    /// The object refers to another request object.
     #[error("A request object must not name another one")]
     Nested,
 }
 
 impl RequestObjectError {
-    /// The parameter that is to blame.
+    /// Returns the parameter that caused the error.
     pub(super) const fn parameter(&self) -> &'static str {
         match self {
             Self::Foreign | Self::Unreachable(_) => "request_uri",
@@ -80,18 +79,18 @@ impl RequestObjectError {
     }
 }
 
-/// A request as its object says it.
+/// A request merged with its request object.
 #[derive(Debug)]
 pub(crate) struct Unpacked {
-    /// The object's members over the parameters around it.
+    /// The outer parameters, overridden by the object's claims.
     pub(crate) params: Params,
     /// The object's claims alone, as text.
     pub(crate) object: Params,
-    /// Whether they name different response types.
+    /// Whether the two name different response types.
     pub(crate) contradicts: bool,
 }
 
-/// Takes the request that a browser brings out of its object; nothing where there is none and none is due.
+/// Unpacks the request object of a browser's request; `None` if there is none and none is required.
 ///
 /// # Errors
 ///
@@ -102,7 +101,7 @@ pub(crate) async fn unpack(
     client: &Client,
     params: &Params,
 ) -> Result<Option<Unpacked>, RequestObjectError> {
-    // OpenID Connect wants the type outside too (Core section 6.1), and says so before anything is read.
+    // OpenID Connect requires `response_type` outside the object too (Core section 6.1), and that error comes first.
     if params.standard("response_type").is_none() && scope::is_openid(params.standard("scope")) {
         return Ok(None);
     }
@@ -125,7 +124,7 @@ pub(crate) async fn unpack(
     merge(client, params, &claims).map(Some)
 }
 
-/// The same for a request that the client pushes itself: there nothing around the object counts (RFC 9126 section 3).
+/// Like [`unpack`] for a pushed request, where outer parameters are ignored (RFC 9126 section 3).
 ///
 /// # Errors
 ///
@@ -137,7 +136,7 @@ pub(crate) async fn unpack_pushed(
     params: &Params,
 ) -> Result<Option<Params>, RequestObjectError> {
     let Some(object) = params.get("request") else {
-        // Whoever wants an address gets one by any push; the other settings want an object in it.
+        // Any pushed request satisfies "`request_uri` only"; the other settings require an object in it.
         let sent = if due(client) == BY_ADDRESS { Sent::Address } else { Sent::Plain };
         return check_due(client, sent).map(|()| None);
     };
@@ -145,7 +144,7 @@ pub(crate) async fn unpack_pushed(
     merge(client, &Params::default(), &claims).map(|unpacked| Some(unpacked.params))
 }
 
-/// How the client must send its requests, in Keycloak's words.
+/// Returns the client's `request.object.required` setting.
 fn due(client: &Client) -> &str {
     client.attribute(client_attribute::REQUEST_OBJECT_REQUIRED).unwrap_or_default()
 }
@@ -160,18 +159,18 @@ fn must_sign(client: &Client) -> bool {
     check_due(client, Sent::Plain).is_err() && due_algorithm(client).is_some_and(|due| due != "none")
 }
 
-/// How a request came.
+/// The way in which a request was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sent {
     /// As parameters.
     Plain,
-    /// As an object.
+    /// As a request object by value.
     Object,
-    /// As the address of one.
+    /// As a `request_uri`.
     Address,
 }
 
-/// Whether the client may send its requests so.
+/// Checks that the client's settings allow this transport.
 ///
 /// # Errors
 ///
@@ -187,7 +186,7 @@ pub(crate) fn check_due(client: &Client, sent: Sent) -> Result<(), RequestObject
     if is_content { Ok(()) } else { Err(RequestObjectError::Required(due.to_owned())) }
 }
 
-/// Whether the client registered that address; what is fetched must not be anybody's choice.
+/// Prevents SSRF: only a `request_uri` that the client registered is fetched.
 fn check_address(asked: &Asked, client: &Client, address: &str) -> Result<(), RequestObjectError> {
     let registered = client.attribute(client_attribute::REQUEST_URIS).unwrap_or_default();
     let patterns: Vec<String> =
@@ -197,8 +196,8 @@ fn check_address(asked: &Asked, client: &Client, address: &str) -> Result<(), Re
     if uris.allow(address) { Ok(()) } else { Err(RequestObjectError::Foreign) }
 }
 
-/// The object's claims. Unsigned ones are read where the client's settings do not ask for a signature: they say no more
-/// than parameters do.
+/// Returns the object's claims. Unsigned objects are accepted unless the client requires a signature, because they
+/// carry no more authority than parameters.
 async fn read(
     oidc: &Oidc,
     asked: &Asked,
@@ -250,7 +249,7 @@ fn check_times(claims: &Map<String, Value>, now: i64) -> Result<(), RequestObjec
     if is_over || is_early { Err(RequestObjectError::NotActive) } else { Ok(()) }
 }
 
-/// The object's members take the place of parameters of the same name.
+/// Overrides the outer parameters with the object's claims.
 fn merge(
     client: &Client,
     params: &Params,

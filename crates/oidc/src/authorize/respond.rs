@@ -1,4 +1,4 @@
-//! The way back to the client: a redirect, or a form that the browser posts.
+//! Sends the authorization response, as a redirect or as a form that the browser posts.
 
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
@@ -11,7 +11,7 @@ use keyraft_wire::oidc::claim_order;
 
 use super::{gates::Back, out_of_band};
 
-/// An answer to a proven redirect URI.
+/// An authorization response to a validated redirect URI.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
     redirect_uri: String,
@@ -43,17 +43,17 @@ impl Answer {
         self.with("iss", (!is_excluded).then_some(issuer))
     }
 
-    /// How it travels.
+    /// Returns the response mode.
     pub(super) const fn mode(&self) -> ResponseMode {
         self.mode
     }
 
-    /// Its fields, in order.
+    /// Returns the fields in order.
     pub(super) fn fields(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.fields.0.iter().map(|(name, value)| (*name, value.as_str()))
     }
 
-    /// The same answer, all of it in one token.
+    /// Replaces all fields with one signed `response` token.
     pub(super) fn sealed(self, response: String) -> Self {
         Self { fields: ResponseFields(vec![("response", response)]), ..self }
     }
@@ -65,8 +65,7 @@ impl Answer {
         self
     }
 
-    /// An error with a sentence, which stands behind the code; control characters have no place in it (RFC 6749
-    /// section 4.1.2.1).
+    /// Inserts `error_description` after the error code, without control characters (RFC 6749 section 4.1.2.1).
     #[must_use]
     pub fn described(mut self, description: Option<&str>) -> Self {
         if let Some(description) = description {
@@ -77,7 +76,7 @@ impl Answer {
         self
     }
 
-    /// As an HTTP answer, never cached: it carries a code.
+    /// Converts to an HTTP response, which is never cached because it carries a code.
     pub fn respond(&self, realm: &Realm, t: &Messages, root: &str) -> Response {
         if self.mode.way() != ResponseMode::FormPost {
             return redirect(StatusCode::FOUND, &self.fields.address(&self.redirect_uri, self.mode));

@@ -1,5 +1,5 @@
-//! Signed answers (JWT Secured Authorization Response Mode section 2.1): all fields travel in one token, so that nobody
-//! on the way changes or swaps one.
+//! Signed responses (JWT Secured Authorization Response Mode section 2.1): all fields travel in one JWT, which prevents
+//! tampering.
 
 use std::sync::Arc;
 
@@ -10,11 +10,11 @@ use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 use super::respond::Answer;
 use crate::tokens::{Use, sign};
 
-/// The answer as its mode wants it: signed for that client, or as it is.
+/// Signs the response for the client if its mode requires it.
 ///
 /// # Errors
 ///
-/// [`Error::Unavailable`], or [`Error::Internal`] where the realm has no key for what the client asks.
+/// [`Error::Unavailable`], or [`Error::Internal`] if the realm has no key for the client's algorithm.
 pub(crate) async fn seal(
     core: &Core,
     realm: &Arc<RealmView>,

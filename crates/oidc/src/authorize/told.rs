@@ -1,4 +1,4 @@
-//! The event of a request that leads to no login.
+//! The error events of authorization requests that start no login.
 
 use keyraft_login::Door;
 use keyraft_model::EventType;
@@ -10,7 +10,7 @@ use crate::Oidc;
 use crate::asked::Asked;
 use crate::told::{details, event};
 
-/// Leaves it. A door that the realm keeps shut is no event, and what failed behind us is in the log.
+/// Emits the error event. A disabled flow has no event, and internal errors are only logged.
 pub(super) fn refused(oidc: &Oidc, asked: &Asked, params: &Params, door: Door, error: &AuthorizeError) {
     let Some(word) = word(error) else { return };
     let kind = match door {
@@ -75,7 +75,7 @@ fn reason(error: &AuthorizeError) -> Option<String> {
     }
 }
 
-/// What was asked for, as far as it was understood.
+/// Returns the request's parameters for the event, as far as they were validated.
 fn wishes<'a>(params: &'a Params, error: &AuthorizeError) -> Vec<(&'static str, &'a str)> {
     let code = match error {
         AuthorizeError::RedirectUri => {

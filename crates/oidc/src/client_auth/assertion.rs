@@ -1,8 +1,8 @@
-//! A signed statement of who the client is (RFC 7523, OpenID Connect Core section 9): `private_key_jwt` and
+//! Client authentication with a signed JWT (RFC 7523, OpenID Connect Core section 9): `private_key_jwt` and
 //! `client_secret_jwt`.
 //!
-//! The client is found by what the assertion says and then everything is checked against what the client's
-//! settings say: the algorithms, the keys, how long an assertion may live. Each is good once.
+//! The assertion identifies the client, whose settings then determine the algorithms, keys and maximum lifespan. Each
+//! assertion is single-use.
 
 use std::sync::Arc;
 
@@ -20,9 +20,9 @@ use crate::asked::Asked;
 use crate::client_keys::{self, SYMMETRIC};
 use crate::client_times::Times;
 
-/// How far the client's clock may be off.
+/// The allowed clock skew.
 const SKEW_SECS: i64 = 15;
-/// How far away `exp` may be: each `jti` is remembered until then. A day and the skew.
+/// The maximum time until `exp`, for which each `jti` is remembered: a day plus the skew.
 const MAX_LIFESPAN_SECS: i64 = 24 * 3600 + SKEW_SECS;
 
 const ASYMMETRIC: [Algorithm; 10] = [
@@ -38,9 +38,9 @@ const ASYMMETRIC: [Algorithm; 10] = [
     Algorithm::EdDSA,
 ];
 
-/// What is wrong with an assertion; the texts are those that clients hear.
+/// An invalid assertion. The messages are sent to the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the texts say it")]
+#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum AssertionError {
     #[error("Invalid signature algorithm")]
     Algorithm,
@@ -75,7 +75,7 @@ pub enum AssertionError {
 }
 
 impl AssertionError {
-    /// The `error` beside the text.
+    /// Returns the OAuth error code.
     pub const fn code(self) -> ErrorCode {
         match self {
             Self::SecretSignature | Self::SecretAlgorithm => ErrorCode::UnauthorizedClient,
@@ -101,7 +101,7 @@ pub(super) async fn authenticate(
     assertion: &str,
 ) -> Result<Arc<ClientView>, ClientAuthError> {
     let Ok(unverified) = jose::decode_unverified(assertion) else {
-        // What is no assertion proves nothing of the client that the request names beside it.
+        // A malformed assertion does not authenticate the client that `client_id` names.
         let named = params.standard("client_id").ok_or(ClientAuthError::NoClient)?;
         find(oidc, asked, named).await?;
         return Err(ClientAuthError::WrongProof);
@@ -151,7 +151,7 @@ fn audiences(issuer: &str) -> [String; 4] {
     [issuer.to_owned(), endpoint("token"), endpoint("ext/par/request"), endpoint("token/introspect")]
 }
 
-/// The algorithms that a client may use: the one of its settings, else all of the kind.
+/// Returns the algorithms that a client may use: the configured one, or else all of this kind.
 fn allowed(client: &Client, kind: &[Algorithm]) -> Vec<Algorithm> {
     let only = client.attribute(client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG);
     kind.iter().copied().filter(|algorithm| only.is_none_or(|only| only == algorithm.as_str())).collect()
@@ -184,7 +184,7 @@ fn verify_by_secret(client: &Client, assertion: &str) -> Result<Map<String, Valu
     }
 }
 
-/// An assertion is for us alone: a second audience could replay it here.
+/// Requires this server as the only audience, because another audience could replay the assertion here.
 fn check_audience(claims: &Map<String, Value>, expected: &[&str]) -> Result<(), AssertionError> {
     let audience = match claims.get("aud") {
         Some(Value::String(one)) => one.as_str(),
@@ -198,7 +198,7 @@ fn check_audience(claims: &Map<String, Value>, expected: &[&str]) -> Result<(), 
     if expected.contains(&audience) { Ok(()) } else { Err(AssertionError::Audience) }
 }
 
-/// Checks the times and returns the `jti` with how long it must be remembered.
+/// Checks the times and returns the `jti` with the time for which it must be remembered.
 fn check_times<'c>(
     client: &Client,
     claims: &'c Map<String, Value>,

@@ -1,15 +1,17 @@
-//! The ways in which a realm lets clients prove themselves: its `clientAuthenticationFlow`.
+//! Enforces the realm's `clientAuthenticationFlow`.
 
 use keyraft_core::RealmView;
 use keyraft_model::{Client, Execution, Requirement};
 
 use super::ClientAuthError;
 
-/// The authenticator that recognises public clients too.
+/// The authenticator that also identifies public clients.
 const SECRET: &str = "client-secret";
 
-/// Refuses a client whose authenticator the flow does not run. As in Keycloak, the first required execution runs alone;
-/// where there is none, all alternatives do. A realm without that flow rules nothing out.
+/// Rejects a client whose authenticator the flow does not run.
+///
+/// As in Keycloak, the first required execution runs alone; if there is none, all alternatives run. A realm without
+/// this flow allows every authenticator.
 pub(super) fn check(realm: &RealmView, client: &Client) -> Result<(), ClientAuthError> {
     let alias = &realm.realm.client_authentication_flow;
     let Some(flow) = realm.flows.iter().find(|flow| flow.alias == *alias) else { return Ok(()) };

@@ -5,7 +5,7 @@ use keyraft_model::{Client, UnixMs, client_attribute};
 
 use super::{ClientAuthError, Presented};
 
-/// Longer headers are not looked at.
+/// The maximum length of the header's credentials.
 const MAX_BASIC: usize = 8 * 1024;
 
 /// Credentials of an `Authorization: Basic` header.
@@ -38,7 +38,7 @@ fn decode(text: &str) -> Option<String> {
     percent_encoding::percent_decode_str(&spaced).decode_utf8().ok().map(std::borrow::Cow::into_owned)
 }
 
-/// Refuses a secret whose time is over, as a wrong one.
+/// Rejects an expired secret like a wrong one.
 pub(super) fn check_age(client: &Client, now: UnixMs) -> Result<(), ClientAuthError> {
     match client.attribute_number(client_attribute::SECRET_EXPIRATION_TIME) {
         Some(end) if end > 0 && end < now.secs() => Err(ClientAuthError::WrongProof),
@@ -46,7 +46,7 @@ pub(super) fn check_age(client: &Client, now: UnixMs) -> Result<(), ClientAuthEr
     }
 }
 
-/// Compares the secret in constant time, so that its beginning cannot be guessed by the clock.
+/// Compares the secret in constant time, to prevent timing attacks.
 pub(super) fn prove(client: &Client, presented: &Presented<'_>) -> Result<(), ClientAuthError> {
     let allowed = match client.attribute(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD) {
         Some("client_secret_basic") => Some("client_secret_basic"),

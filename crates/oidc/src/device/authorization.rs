@@ -1,4 +1,5 @@
-//! `POST /realms/{realm}/protocol/openid-connect/auth/device` (RFC 8628 section 3.1): a device asks for its codes.
+//! `POST /realms/{realm}/protocol/openid-connect/auth/device` (RFC 8628 section 3.1): issues a device code and a user
+//! code.
 
 use std::{borrow::Cow, sync::Arc};
 
@@ -32,10 +33,10 @@ use crate::{
     told,
 };
 
-/// How often a user code is drawn before the server says that it is busy: others wait under those.
+/// The number of user code collisions after which the server reports that it is busy.
 const DRAWS: usize = 5;
 
-/// Why a device gets no codes.
+/// An error of the device authorization endpoint.
 #[derive(Debug, thiserror::Error)]
 enum DeviceError {
     #[error("https is required")]
@@ -52,15 +53,15 @@ enum DeviceError {
         "Client is not allowed to initiate OAuth 2.0 Device Authorization Grant. The flow is disabled for the client."
     )]
     Off,
-    /// A parameter that cannot be read, or is not served.
+    /// A parameter is invalid or unsupported.
     #[error("{0} cannot be read")]
     Parameter(&'static str),
-    /// The request lacks a proof of possession that its client needs, or has a bad one.
+    /// The request lacks a proof of possession that its client requires, or has an invalid one.
     #[error("{1:?}")]
     Proof(ErrorCode, Option<Cow<'static, str>>),
     #[error(transparent)]
     Policy(#[from] Violation),
-    #[error("something behind us failed")]
+    #[error("internal error")]
     Failure(#[from] Error),
 }
 
@@ -73,7 +74,7 @@ impl DeviceError {
             Self::Origin(error) => return error.into_response(),
             Self::Duplicated => Refusal::bad_request(ErrorCode::InvalidGrant, self.to_string()),
             Self::Off => Refusal::bad_request(ErrorCode::UnauthorizedClient, self.to_string()),
-            // A page, though a device asks: as in Keycloak.
+            // As in Keycloak, the response is a page even though the caller is a device.
             Self::Parameter(name) => {
                 return pages::error(
                     asked,
@@ -90,7 +91,7 @@ impl DeviceError {
         refusal.into_response()
     }
 
-    /// The event's word.
+    /// Returns the event's `error`.
     fn word(&self) -> String {
         match self {
             Self::Client(error) => error.word(),
@@ -103,7 +104,7 @@ impl DeviceError {
         }
     }
 
-    /// What the event says beyond its word.
+    /// Returns the event's `reason` detail.
     fn reason(&self) -> Option<String> {
         match self {
             Self::Proof(_, text) => text.as_deref().map(str::to_owned),
@@ -113,7 +114,7 @@ impl DeviceError {
     }
 }
 
-/// What a device is given (RFC 8628 section 3.2).
+/// The device authorization response (RFC 8628 section 3.2).
 #[derive(Serialize)]
 struct Codes {
     device_code: String,
@@ -124,7 +125,7 @@ struct Codes {
     interval: i64,
 }
 
-/// Answers a device.
+/// Handles a device authorization request.
 pub(crate) async fn post(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
     let (cors, params) = (Cors::new(&asked), Params::new(form.into_pairs()));
     let mut client = None;
@@ -157,7 +158,7 @@ pub(crate) async fn post(State(oidc): State<Oidc>, asked: Asked, Form(form): For
     cors.open(response)
 }
 
-/// The codes; `known` is the client, once it was recognised.
+/// Issues the codes. `known` receives the client once it is authenticated.
 async fn codes(
     oidc: &Oidc,
     asked: &Asked,
@@ -188,7 +189,7 @@ async fn codes(
     wait(oidc, asked, client, request).await
 }
 
-/// Lets the device wait for its person.
+/// Stores the pending authorization.
 async fn wait(
     oidc: &Oidc,
     asked: &Asked,
@@ -197,7 +198,7 @@ async fn wait(
 ) -> Result<Codes, DeviceError> {
     let method = gates::proof(client, &request).map_err(|(code, text)| DeviceError::Proof(code, text))?;
     let challenge = request.code_challenge.as_deref();
-    // A challenge that is no hash is met by no verifier.
+    // No verifier matches a challenge that is not a hash.
     let challenge = challenge.map(|text| continuation::hash_of(text, method).unwrap_or_default());
 
     let (realm, client, sessions) = (&asked.realm.realm, &client.client, &oidc.core.sessions);

@@ -1,45 +1,45 @@
-//! The two codes of a device (RFC 8628 section 3.2): the one that a person types, and the device's own.
+//! The user code and the device code (RFC 8628 section 3.2).
 
 use keyraft_cluster::command::Hash;
 use keyraft_cluster::handle;
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{RealmId, UnixMs};
 
-/// Consonants: eight of them spell no word (RFC 8628 section 6.1).
+/// Only consonants, so that a code spells no word (RFC 8628 section 6.1).
 const LETTERS: &[u8; 20] = b"BCDFGHJKLMNPQRSTVWXZ";
 
-/// A fresh user code, such as `WDJB-MJHT`.
+/// Generates a user code, such as `WDJB-MJHT`.
 pub(super) fn new_user_code() -> String {
-    // Bytes that would favour some letters are left out.
+    // Rejection sampling avoids modulo bias.
     let fair = std::iter::repeat_with(random::bytes::<16>).flatten().filter(|byte| *byte < 240);
     let letters: String = fair.take(8).map(|byte| char::from(LETTERS[usize::from(byte % 20)])).collect();
     format!("{}-{}", &letters[..4], &letters[4..])
 }
 
-/// What the cluster knows a user code by, however it was typed: capitals and dashes do not matter.
+/// Returns the hash under which the cluster stores a user code, ignoring case and dashes.
 pub(super) fn user_code_hash(typed: &str) -> Hash {
     let letters = typed.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_uppercase());
     digest::sha256(letters.collect::<String>().as_bytes())
 }
 
-/// The code that a device holds: `{handle}.{expiry}` or `{handle}.{expiry}.{challenge}`.
+/// A device code: `{handle}.{expiry}` or `{handle}.{expiry}.{challenge}`.
 ///
-/// It says itself until when it is good, in Unix seconds, and what proof it takes, as the base64url of the SHA-256 of
-/// a PKCE verifier. The cluster knows it by the hash of the whole, so whoever changes it has a code of nobody.
+/// It contains its expiry in Unix seconds and the base64url-encoded SHA-256 of the PKCE verifier. The cluster stores
+/// the hash of the whole code, so a modified one is unknown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct DeviceCode {
-    /// Where in the cluster's state the device waits.
+    /// The slot of the cluster's state that holds the authorization.
     pub(crate) slot: u16,
-    /// What the cluster knows it by.
+    /// The hash under which the cluster stores it.
     pub(crate) hash: Hash,
-    /// When it stops being good.
+    /// The expiry time.
     pub(crate) expires: UnixMs,
-    /// What a verifier must hash to.
+    /// The hash that the PKCE verifier must have.
     pub(crate) challenge: Option<Hash>,
 }
 
 impl DeviceCode {
-    /// A fresh one for the device of that user code.
+    /// Generates the device code for a user code.
     pub(super) fn draw(
         realm: &RealmId,
         user_code: &Hash,
@@ -55,7 +55,7 @@ impl DeviceCode {
         (text, hash)
     }
 
-    /// Reads one; nothing for a text that none of ours can be.
+    /// Parses a device code; `None` if it is malformed.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split('.');
         let slot = handle::slot_of_device_code(parts.next()?)?;

@@ -1,5 +1,4 @@
-//! `/realms/{realm}/device` (RFC 8628 section 3.3): where a person enters the code that a device shows, and where he
-//! reads how it ended.
+//! `/realms/{realm}/device` (RFC 8628 section 3.3): the page for entering a user code, and the status page.
 
 use std::sync::Arc;
 
@@ -20,27 +19,27 @@ use crate::pages;
 use crate::tokens::GrantedScopes;
 use crate::{Oidc, acr, told};
 
-/// Why a code is none, for the event: in Keycloak's words.
+/// Keycloak's event reason for an unknown user code.
 const NOT_FOUND: &str = "device code not found (it may already have been used)";
 
-/// Where codes are entered.
+/// Returns the verification URI.
 pub(super) fn entered_at(issuer: &str) -> String {
     format!("{issuer}/device")
 }
 
-/// Where it says how it ended.
+/// Returns the URL of the status page.
 pub(super) fn ended_at(issuer: &str, error: Option<&str>) -> String {
     let error = error.map(|error| format!("?error={error}")).unwrap_or_default();
     format!("{issuer}/device/status{error}")
 }
 
-/// Asks for a code; with a link that holds one the login begins.
+/// Prompts for a user code, or starts the login if the URL contains one.
 pub(crate) async fn get(State(oidc): State<Oidc>, asked: Asked, Query(query): Query) -> Response {
     let code = query.filled("user_code").map(str::to_owned);
     enter(&oidc, asked, &query, code.as_deref()).await
 }
 
-/// Takes a code that was typed.
+/// Handles a submitted user code.
 pub(crate) async fn post(
     State(oidc): State<Oidc>,
     asked: Asked,
@@ -70,7 +69,7 @@ async fn enter(oidc: &Oidc, asked: Asked, query: &Fields, code: Option<&str>) ->
     }
 }
 
-/// The login for the device that waits under a code, if one does.
+/// Builds the login request for the device that waits under this user code, if there is one.
 async fn waiting(
     oidc: &Oidc,
     asked: &Asked,
@@ -95,7 +94,7 @@ async fn waiting(
         client_id: client.client.client_id.clone(),
         force_consent: true,
         demands_consent: true,
-        // Keycloak asks for none here, which makes a device the way around the client's second factor.
+        // Keycloak requests no level here, which lets a device bypass the client's second factor.
         level: acr::minimum(&asked.realm.realm, &client.client),
         scopes: scopes.ids(),
         continuation: Continuation::to_device(user_code, scopes.all()).to_bytes()?,
@@ -113,7 +112,7 @@ fn ask(asked: &Asked, query: &Fields, code: &str, wrong: Option<&str>) -> Respon
     Page::new(&page, &t).into_response()
 }
 
-/// Says how it ended.
+/// Shows the result of the authorization.
 pub(crate) async fn status(asked: Asked, Query(query): Query) -> Response {
     let t = pages::texts(&asked, &query);
     let frame = Frame::new(&t, asked.realm.realm.title(), &asked.origin.root);

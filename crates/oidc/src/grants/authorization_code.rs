@@ -1,7 +1,7 @@
 //! `authorization_code` (RFC 6749 section 4.1.3, RFC 7636 section 4.5).
 //!
-//! One command decides everything about the code, so that two nodes never both redeem it. A wrong try by an
-//! authenticated client burns it; what reaches us before that does not.
+//! One command decides everything about the code, so two nodes can never both redeem it. A failed attempt by an
+//! authenticated client invalidates the code; a request that fails earlier does not.
 
 use keyraft_cluster::command::{RedeemCode, Redemption as Outcome};
 use keyraft_cluster::{Presented, session::Notes};
@@ -14,7 +14,7 @@ use crate::code::Code;
 use crate::notes;
 use crate::tokens::issue::Authorization;
 
-/// Redeems it.
+/// Redeems the grant.
 ///
 /// # Errors
 ///
@@ -29,7 +29,7 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
         sid: code.sid.to_owned(),
         client: request.client.client.id.clone(),
         redirect_uri: request.params.standard("redirect_uri").map(str::to_owned),
-        // One that is malformed matches nothing, and burns the code like any other wrong one.
+        // A malformed verifier matches nothing, and invalidates the code like any other wrong one.
         verifier: verifier.map(|verifier| digest::sha256(verifier.as_bytes())),
     };
     let foreseen = foresee(&request, &command).await?;
@@ -54,12 +54,11 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     permit.authorize(&request, GrantType::AuthorizationCode, (session, now), nonce).await
 }
 
-/// What a code will give if it is redeemed, where that can be told. A refusal waits for the command, which burns the code
-/// and has the first word.
+/// Evaluates the code in advance, if possible. A denial is deferred until after the command, which invalidates the code
+/// and whose error takes precedence.
 ///
 /// # Errors
-/// A code that nobody issued, for which a stranger gets no entry of the log; and what cannot be known now, which must
-/// not cost the client its code.
+/// A forged code, which must not cost a log entry, or an outage, which must not cost the client its code.
 async fn foresee(
     request: &Redemption<'_>,
     code: &RedeemCode,
@@ -74,7 +73,7 @@ async fn foresee(
     }
 }
 
-/// What a code gives that was issued there, for him, with these notes.
+/// Returns the permit for a code of this realm and user, with these notes.
 async fn permit(
     request: &Redemption<'_>,
     realm: &RealmId,

@@ -1,4 +1,4 @@
-//! `client_credentials` (RFC 6749 section 4.4): a client asks for itself, as its service account.
+//! `client_credentials` (RFC 6749 section 4.4): a client gets a token for its own service account.
 
 use keyraft_cluster::command::{NewClientSession, StartSession};
 use keyraft_cluster::handle;
@@ -13,7 +13,7 @@ use super::{GrantError, Redemption};
 use crate::notes;
 use crate::tokens::issue::Authorization;
 
-/// Redeems it. No session is kept unless the client is to have refresh tokens.
+/// Redeems the grant. No session is stored unless the client uses refresh tokens.
 ///
 /// # Errors
 ///
@@ -47,7 +47,7 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     };
     Ok(Authorization {
         grant: GrantType::ClientCredentials,
-        // Default scopes need no word.
+        // Default scopes need not be listed.
         scope: request.params.standard("scope").unwrap_or_default().to_owned(),
         narrowed: None,
         now: match &session {
@@ -94,6 +94,6 @@ async fn start(
     };
     match request.oidc.core.sessions.start(start).await? {
         Started::Started { session, now } => Ok((*session, now)),
-        other => Err(Error::Internal(format!("a fresh session was not started: {other:?}"))),
+        other => Err(Error::Internal(format!("failed to start a new session: {other:?}"))),
     }
 }

@@ -1,4 +1,4 @@
-//! `urn:ietf:params:oauth:grant-type:device_code` (RFC 8628 section 3.4): a device asks whether its person has decided.
+//! `urn:ietf:params:oauth:grant-type:device_code` (RFC 8628 section 3.4): a device polls for the user's decision.
 
 use keyraft_cluster::command::Polled;
 use keyraft_cluster::session::{Kind, UserSession};
@@ -12,7 +12,7 @@ use crate::device::{self, DeviceCode};
 use crate::notes;
 use crate::tokens::issue::Authorization;
 
-/// Redeems it.
+/// Redeems the grant.
 ///
 /// # Errors
 ///
@@ -29,12 +29,12 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     if code.expires <= view.now() {
         return Err(GrantError::DeviceCodeExpired);
     }
-    // Before the cluster is asked, which tells a decision once: a try without the proof takes nothing away.
+    // Checked before the poll, which delivers a decision only once, so that a wrong verifier does not consume it.
     check_verifier(code.challenge, request.params.standard("code_verifier"))?;
     let seen = judge(&request, view.device_answer(code.slot, &code.hash, &client.id)).await;
     let offline = seen.as_ref().ok().and_then(|approval| approval.permit.offline.clone());
     let Approval { permit, session, nonce } = match (seen, offline) {
-        // A made-up code gets no entry of the log, and what cannot be known now must not cost a device its yes.
+        // A forged code must not cost a log entry, and an outage must not cost the device its approval.
         (
             Err(
                 error @ (GrantError::DeviceCodeNotValid
@@ -55,14 +55,14 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     permit.authorize(&request, GrantType::DeviceCode, session, nonce).await
 }
 
-/// What a person's yes gives.
+/// The result of a user's approval.
 struct Approval {
     permit: Permit,
     session: (UserSession, UnixMs),
     nonce: Option<String>,
 }
 
-/// What that answer to a poll is worth; writes nothing.
+/// Evaluates the result of a poll, without writing anything.
 async fn judge(request: &Redemption<'_>, polled: Polled) -> Result<Approval, GrantError> {
     let (sid, user, scope, notes, now) = match polled {
         Polled::Approved { sid, user, scope, notes, now } => (sid, user, scope, notes, now),

@@ -1,7 +1,7 @@
 //! `password` (RFC 6749 section 4.3): a client that the realm trusts with its users' passwords.
 //!
-//! The realm's direct-grant flow is walked as it is stored: a one-time code that it asks for cannot be left out
-//! here. Whatever is wrong with what was presented sounds the same.
+//! The realm's direct grant flow runs as configured, so a required OTP cannot be skipped. All wrong credentials get the
+//! same error.
 
 use keyraft_cluster::command::{NewClientSession, SessionStep, StartSession};
 use keyraft_cluster::handle;
@@ -16,7 +16,7 @@ use crate::direct_grant::{self, Proven};
 use crate::notes;
 use crate::tokens::issue::{Authorization, uses_refresh_tokens};
 
-/// Redeems it: each time a session of its own.
+/// Redeems the grant, always with a new session.
 ///
 /// # Errors
 ///
@@ -50,14 +50,14 @@ async fn sign_in(request: Redemption<'_>, attempt: &mut RightAttempt) -> Result<
         return Err(GrantError::OfflineNotAllowed);
     }
     let scope = scopes.all();
-    // An offline session alone, as in Keycloak: no browser stands behind another one.
+    // As in Keycloak, only an offline session is created, because no browser would use an online one.
     let is_offline = scopes.is_offline() && uses_refresh_tokens(request.client);
     let kind = if is_offline { Kind::Offline } else { Kind::Online };
     let step = SessionStep::Start(new_session(&request, &proven, &scope, kind), kind);
     let (session, now) = match request.oidc.core.sessions.sign_in(&request.asked.realm, step, attempt).await?
     {
         Started::Started { session, now } => (*session, now),
-        other => return Err(Error::Internal(format!("a fresh session was not started: {other:?}")).into()),
+        other => return Err(Error::Internal(format!("failed to start a new session: {other:?}")).into()),
     };
     proven.end_displaced_sessions(&request, &session.sid).await?;
     Ok(Authorization {

@@ -1,4 +1,4 @@
-//! What a client may have for whom a person signed in with a browser, whether it comes with a code or a device code.
+//! The checks that the authorization code and device grants share after a browser login.
 
 use std::sync::Arc;
 
@@ -14,16 +14,16 @@ use crate::tokens::{
     issue::{Authorization, uses_refresh_tokens},
 };
 
-/// A user who is enabled, and a scope that he may give.
+/// An eligible user and the scope that they may grant.
 pub(super) struct Permit {
     user: Arc<UserRecord>,
     scope: String,
-    /// Where the scope has `offline_access`, and a token will stand for it.
+    /// Set if the scope includes `offline_access` and an offline token will be issued.
     pub(super) offline: Option<OfflineGrant>,
 }
 
 impl Permit {
-    /// Judges by the user as he is now; writes nothing.
+    /// Evaluates the user's current state, without writing anything.
     pub(super) async fn of(
         request: &Redemption<'_>,
         user: &UserId,
@@ -43,7 +43,8 @@ impl Permit {
         Ok(Self { user, scope, offline })
     }
 
-    /// In that session and at that time by the log's clock; starts the offline session, unless it is the one given.
+    /// Builds the authorization for a session at the cluster's time. Starts the offline session, unless that is the
+    /// session given.
     pub(super) async fn authorize(
         self,
         request: &Redemption<'_>,
@@ -55,7 +56,7 @@ impl Permit {
             let (sessions, client) = (&request.oidc.core.sessions, &request.client.client.id);
             (session, now) = match sessions.start_offline(&session.sid, client, offline).await? {
                 Started::Started { session, now } => (*session, now),
-                // Signed out between two commands.
+                // The user signed out between two commands.
                 Started::NoSession | Started::LoginTaken | Started::OtherUser => {
                     return Err(GrantError::NoSession);
                 }
@@ -79,7 +80,7 @@ impl Permit {
     }
 }
 
-/// What a person allowed can be taken back before a code is redeemed, and between two refreshes.
+/// Checks consent again, because it can be revoked before a code is redeemed or between refreshes.
 pub(super) async fn check_consent(
     request: &Redemption<'_>,
     user: &UserRecord,

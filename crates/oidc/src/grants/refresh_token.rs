@@ -14,8 +14,8 @@ use crate::tokens::GrantedScopes;
 use crate::tokens::issue::{Authorization, Rotated, not_before};
 use crate::tokens::verify::{self, Invalid, Token};
 
-/// Redeems it. A `scope` parameter narrows this answer, unless the token is an offline one; the new refresh token
-/// keeps everything.
+/// Redeems the grant. A `scope` parameter narrows this response, except for an offline token; the new refresh token
+/// keeps the full scope.
 ///
 /// # Errors
 ///
@@ -48,7 +48,7 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
         return Err(GrantError::OfflineNotGranted);
     }
     let (realm, client) = (&request.asked.realm, Some(&request.client.client));
-    // A rotation notes the use itself, but knows nothing of limits.
+    // A rotation records the use itself, but does not apply session limits.
     if !realm.realm.revoke_refresh_token || !limits::are_present(&realm.realm, client, &session) {
         request.oidc.core.sessions.touch(realm, &session, client, now).await?;
     }
@@ -61,7 +61,7 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
         grant: GrantType::RefreshToken,
         user,
         scope: scope.to_owned(),
-        // What is granted for good is not narrowed, as in Keycloak.
+        // The scope of an offline token is not narrowed, as in Keycloak.
         narrowed: narrowed.filter(|_| kind == Kind::Online).map(str::to_owned),
         session: Some(session),
         notes: Notes::new(),
@@ -101,8 +101,8 @@ async fn find(request: &Redemption<'_>, token: &Token, kind: Kind) -> Result<Arc
     })
 }
 
-/// The client must still be in the session, and have been when the token was issued: a token from before a
-/// sign-out must not come to life again with the next sign-in of the same browser session.
+/// Requires a client session that predates the token. Otherwise a token from before a logout would be revived by the
+/// next login in the same browser session.
 fn check_client_session(
     request: &Redemption<'_>,
     session: &UserSession,
@@ -110,7 +110,7 @@ fn check_client_session(
     now: UnixMs,
 ) -> Result<(), GrantError> {
     let client = &request.client.client;
-    // An offline session is nothing without a client that holds its token.
+    // An offline session without any client counts as ended.
     let is_over = session.kind == Kind::Offline && session.clients.is_empty();
     let held = session.clients.get(&client.id);
     let held =
@@ -126,8 +126,8 @@ async fn rotate(
 ) -> Result<(UserSession, Option<Rotated>, UnixMs), GrantError> {
     let (realm, client) = (&request.asked.realm.realm, &request.client.client);
     let presented = token.text("jti").ok_or(GrantError::RefreshTokenInvalid)?;
-    // A token from before the realm revoked them starts the chain of its own id: were it a fresh one each
-    // time, the token could be used for ever.
+    // A token from before rotation was enabled starts a chain under its own id. With a new id each time, it could be
+    // reused forever.
     let chain = token.text("reuse_id").unwrap_or(presented);
     let jti = random::uuid();
     let command = RotateRefresh {
@@ -153,11 +153,11 @@ async fn rotate(
     }
 }
 
-/// How long the chain must be remembered: as long as a refresh token can live.
+/// Returns the time for which a chain is remembered: the maximum lifespan of a refresh token.
 fn lifespan(session: &UserSession, realm: &keyraft_model::Realm) -> DurationMs {
     match session.kind {
         Kind::Online => realm.session_max(session.remember_me),
-        // It need not have an end of its own, and another chain may keep its session alive.
+        // An offline token may never expire, and another chain may keep its session alive.
         Kind::Offline => DurationMs(i64::MAX),
     }
 }

@@ -1,7 +1,7 @@
-//! `urn:ietf:params:oauth:grant-type:token-exchange` (RFC 8693): a service that was handed somebody's access token gets
-//! one of its own, to go on with.
+//! `urn:ietf:params:oauth:grant-type:token-exchange` (RFC 8693): a client exchanges a user's access token for one of
+//! its own.
 //!
-//! Who may do so was said twice: by the client's own switch, and by whoever put the client into the token's audience.
+//! The client must have token exchange enabled and must be in the subject token's audience.
 
 use std::sync::Arc;
 
@@ -25,13 +25,13 @@ use crate::tokens::GrantedScopes;
 use crate::tokens::issue::{Authorization, Exchange, Issued};
 use crate::tokens::verify::{self, Token};
 
-/// Parameters of the exchange that Keycloak had before, and of RFC 8693 that are not served. To ignore one would hand out
-/// another token than was asked for.
+/// The unsupported parameters of Keycloak's legacy exchange and of RFC 8693. Ignoring one would issue a different token
+/// than requested.
 const UNSUPPORTED: [&str; 3] = ["requested_subject", "requested_issuer", "subject_issuer"];
 
-/// Why nothing is exchanged. The texts are those that clients hear.
+/// A failure of a token exchange. The messages are sent to the client.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the texts say it")]
+#[expect(missing_docs, reason = "the messages document the variants")]
 pub enum ExchangeError {
     #[error("Standard token exchange is not enabled for the requested client")]
     Off,
@@ -67,7 +67,7 @@ pub enum ExchangeError {
     UnknownAudience,
     #[error("Client disabled")]
     DisabledAudience,
-    /// What the client's scopes and mappers would not put into a token anyway.
+    /// An audience that the client's scopes and mappers would not put into a token.
     #[error("Requested audience not available: {0}")]
     Audience(String),
     #[error("Missing consents for Token Exchange in client {0}")]
@@ -75,7 +75,7 @@ pub enum ExchangeError {
 }
 
 impl ExchangeError {
-    /// What the client hears.
+    /// Returns the error response for the client.
     pub(super) fn refusal(&self) -> Refusal {
         let code = match self {
             Self::NotForClient => {
@@ -88,7 +88,7 @@ impl ExchangeError {
         Refusal::bad_request(code, self.to_string())
     }
 
-    /// The word of its event.
+    /// Returns the event's `error`.
     pub(crate) const fn word(&self) -> &'static str {
         match self {
             Self::Subject | Self::Actor => "invalid_token",
@@ -102,7 +102,7 @@ impl ExchangeError {
     }
 }
 
-/// Redeems it.
+/// Redeems the grant.
 ///
 /// # Errors
 ///
@@ -183,14 +183,14 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     })
 }
 
-/// An access token of this realm that has not expired.
+/// Verifies an unexpired access token of this realm.
 fn access_token(request: &Redemption<'_>, presented: &str, now: UnixMs) -> Option<Arc<Token>> {
     let Redemption { oidc, asked, .. } = request;
     let verify = |kind| oidc.signatures.verify(kind, &asked.realm, &asked.issuer, presented, now);
     verify(verify::Kind::Access).or_else(|_| verify(verify::Kind::BoundAccess)).ok()
 }
 
-/// Those behind the subject token, if it still counts.
+/// Returns the user, client and session of the subject token, if it is still valid.
 async fn behind(request: &Redemption<'_>, view: &View, token: &Token) -> Result<live::Live, GrantError> {
     live::check(request.oidc, &request.asked.realm, view, token).await.map_err(|dead| match dead {
         live::Dead::Failure(error) => error.into(),
@@ -214,7 +214,7 @@ async fn check_actor(request: &Redemption<'_>, view: &View) -> Result<(), GrantE
     }
 }
 
-/// An exchange must not free a token of its key: its own client asks, with a proof, and the new one is bound again.
+/// Prevents unbinding a token: only its own client may exchange it, with a proof, and the new token is bound too.
 fn check_binding(client: &Client, token: &Token, proven: Option<&str>) -> Result<(), ExchangeError> {
     if token.key().is_some() && token.text("azp") != Some(&client.client_id) {
         return Err(ExchangeError::BoundToOther);
@@ -222,7 +222,7 @@ fn check_binding(client: &Client, token: &Token, proven: Option<&str>) -> Result
     dpop::confirm(token, proven).map_err(|error| ExchangeError::Unproven(error.to_string()))
 }
 
-/// What the client asks for, if it may have that.
+/// Returns the requested token type, if the client may have it.
 fn issued(client: &Client, named: Option<&str>) -> Result<Issued, ExchangeError> {
     let Some(named) = named else { return Ok(Issued::AccessToken) };
     let may_refresh = client.attribute(client_attribute::STANDARD_TOKEN_EXCHANGE_REFRESH);
@@ -234,7 +234,7 @@ fn issued(client: &Client, named: Option<&str>) -> Result<Issued, ExchangeError>
     }
 }
 
-/// A refresh token must end with the online session in which the subject token's client has a part.
+/// Allows a refresh token only within an online session that includes the subject token's client.
 fn check_refresh(token: &Token, scope: &str) -> Result<(), ExchangeError> {
     if token.text("sid").is_none() || token.is_offline() || token.is_guest() {
         return Err(ExchangeError::NewSession);
@@ -242,19 +242,19 @@ fn check_refresh(token: &Token, scope: &str) -> Result<(), ExchangeError> {
     if scope.split(' ').any(|word| word == OFFLINE_ACCESS) { Err(ExchangeError::Offline) } else { Ok(()) }
 }
 
-/// Offline access that a login granted is not handed on, and is no reason to refuse who did not ask for it.
+/// Removes `offline_access`, which is not passed on but must not fail a request that did not ask for it.
 fn without_offline(scope: &str) -> String {
     scope.split(' ').filter(|word| *word != OFFLINE_ACCESS).collect::<Vec<_>>().join(" ")
 }
 
-/// The token must have been meant for the client, or be its own.
+/// Requires the client to be the token's audience or its authorized party.
 fn check_holder(client: &Client, token: &Token) -> Result<(), ExchangeError> {
     let id = client.client_id.as_str();
     let is_meant = token.text("azp") == Some(id) || token.texts("aud").contains(&id);
     if is_meant { Ok(()) } else { Err(ExchangeError::NotForClient) }
 }
 
-/// The clients that the new token is to be for; all that it could be, where none is named.
+/// Returns the requested audience; empty means no restriction.
 async fn audience(request: &Redemption<'_>) -> Result<Vec<String>, GrantError> {
     let mut audience: Vec<String> = Vec::new();
     for (_, named) in request.params.iter().filter(|(name, _)| *name == "audience") {
@@ -270,7 +270,7 @@ async fn audience(request: &Redemption<'_>) -> Result<Vec<String>, GrantError> {
     Ok(audience)
 }
 
-/// Nobody is there to be asked, so whoever must be asked was asked before.
+/// Requires prior consent, because the user cannot be asked here.
 async fn check_consent(request: &Redemption<'_>, user: &UserRecord, scope: &str) -> Result<(), GrantError> {
     let (realm, client) = (&request.asked.realm, &request.client.client);
     if !client.consent_required {
@@ -285,7 +285,7 @@ async fn check_consent(request: &Redemption<'_>, user: &UserRecord, scope: &str)
     Ok(())
 }
 
-/// Gives the client a part of the session, which a refresh token needs, tied as by [`inherit`].
+/// Adds the client to the session, as a refresh token requires, and links it like [`link_to_subject_client`].
 async fn join(
     request: &Redemption<'_>,
     session: &UserSession,
@@ -311,18 +311,18 @@ async fn join(
     let sessions = &request.oidc.core.sessions;
     match sessions.attach_heir(command, &giver.id).await? {
         Started::Started { session, now } => {
-            // A revocation between the first look and the command found no heir.
+            // Checks again: a revocation between the first check and the command did not see this client.
             behind(request, &sessions.view().await?, token).await?;
             Ok((*session, now))
         }
         Started::NoSession | Started::OtherUser => Err(ExchangeError::Subject.into()),
         other @ Started::LoginTaken => {
-            Err(Error::Internal(format!("a client did not join a session: {other:?}")).into())
+            Err(Error::Internal(format!("failed to add the client to the session: {other:?}")).into())
         }
     }
 }
 
-/// Ties the client's part of the session to the client of the subject token.
+/// Links the client's part of the session to the subject token's client, so that revoking one ends the other.
 async fn inherit(
     request: &Redemption<'_>,
     session: &UserSession,
@@ -333,13 +333,13 @@ async fn inherit(
     let only_narrows = giver.id == *heir && issued != Issued::RefreshToken;
     if !only_narrows && let Some((name, value)) = session.heir_note(&giver.id, heir) {
         core.sessions.note(session, name, value).await?;
-        // A revocation between the first look and the note found no heir.
+        // Checks again: a revocation between the first check and the note did not see this client.
         behind(request, &core.sessions.view().await?, token).await?;
     }
     Ok(())
 }
 
-/// The session as if the client had a part of it: for tokens that are gone with this answer, nothing is written.
+/// Adds a transient client session for issuing these tokens; nothing is stored.
 fn with_guest(mut session: UserSession, client: &Client, scope: String, now: UnixMs) -> UserSession {
     let guest = ClientSession {
         started: now,

@@ -1,4 +1,4 @@
-//! The question whether to sign out, and its answer.
+//! The logout confirmation page and its form.
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
@@ -14,12 +14,12 @@ use crate::Oidc;
 use crate::asked::Asked;
 use crate::pages;
 
-/// How long an answer is waited for.
+/// The lifespan of a confirmation page.
 const PATIENCE: DurationMs = DurationMs::from_secs(1800);
-/// The client of a person who came without one.
+/// The client that is assumed if the request names none.
 const OWN_CLIENT: &str = "account";
 
-/// What the question was about; sealed into the form, bound to the session that it would end.
+/// The logout that awaits confirmation. It is sealed into the form and bound to the session that it would end.
 #[derive(Debug, Serialize, Deserialize)]
 struct Question {
     sid: Option<String>,
@@ -30,7 +30,7 @@ struct Question {
 }
 
 impl Leaving<'_> {
-    /// Asks.
+    /// Shows the confirmation page.
     pub(super) async fn ask(self, wish: &Wish) -> Result<Response, LogoutError> {
         let client_id = wish.client.as_ref().map(|client| client.client.client_id.clone());
         let question = Question {
@@ -65,7 +65,7 @@ impl Leaving<'_> {
     }
 }
 
-/// Takes the answer: only from the browser that was asked, still signed in as then.
+/// Handles the confirmation, which is valid only from the same browser with the same session.
 pub(crate) async fn confirm(
     State(oidc): State<Oidc>,
     asked: Asked,
@@ -80,7 +80,7 @@ async fn take(oidc: &Oidc, asked: &Asked, query: &Fields, form: &Fields) -> Resu
     let sealed = form.filled("session_code").ok_or(LogoutError::NotConfirmed)?;
     let question = open(oidc, asked, sealed).ok_or(LogoutError::NotConfirmed)?;
     let sid = leaving.session.as_ref().map(|session| session.sid.clone());
-    // Signed out meanwhile, in another tab: then it is as wished.
+    // The user may have signed out in another tab, which is the desired result.
     let is_same = sid.is_none() || sid == question.sid;
     if !is_same || leaving.now >= question.expires {
         return Err(LogoutError::NotConfirmed);
@@ -93,7 +93,7 @@ async fn take(oidc: &Oidc, asked: &Asked, query: &Fields, form: &Fields) -> Resu
     leaving.end(&wish, sid).await
 }
 
-/// The address of the answer, followed as a link: nothing to do, and it says so as Keycloak does.
+/// Handles a `GET` of the confirmation URL: does nothing, and responds as Keycloak does.
 pub(crate) async fn confirm_directly(asked: Asked, Query(query): Query) -> Response {
     let t = pages::texts(&asked, &query);
     let frame = Frame::new(&t, asked.realm.realm.title(), &asked.origin.root);

@@ -1,4 +1,4 @@
-//! Signing out: one command ends the session, the browser forgets it, every application is told.
+//! Performs the logout: one command ends the session, the cookies are cleared, and the clients are notified.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::{
 };
 
 impl Leaving<'_> {
-    /// Ends the session of that handle, if it is alive, and says so.
+    /// Ends the session with this id, if it is active, and responds.
     pub(super) async fn end(mut self, wish: &Wish, sid: Option<String>) -> Result<Response, LogoutError> {
         let ended = match &sid {
             Some(sid) if self.is_ours(sid).await? => {
@@ -65,7 +65,7 @@ impl Leaving<'_> {
         Ok(with_cookies(&self.cookies, response))
     }
 
-    /// A hint's session must be one of this realm.
+    /// Whether the hinted session belongs to this realm.
     async fn is_ours(&self, sid: &str) -> Result<bool, keyraft_core::Error> {
         Ok(self.oidc.core.sessions.find(&self.asked.realm, sid, Kind::Online).await?.is_some())
     }
@@ -86,8 +86,8 @@ impl Leaving<'_> {
         }
     }
 
-    /// The applications that are told in hidden frames (OpenID Connect Front-Channel Logout 1.0), unless a client
-    /// policy forbids that for one of them.
+    /// Returns the clients to notify in hidden frames (OpenID Connect Front-Channel Logout 1.0), unless a client policy
+    /// forbids that for one of them.
     async fn frames(
         &self,
         ended: &[UserSession],
@@ -119,7 +119,7 @@ impl Leaving<'_> {
     fn frame(&self, client: &Arc<ClientView>, sid: &str) -> Option<ClientFrame> {
         let client = &client.client;
         let url = client.attribute(client_attribute::FRONTCHANNEL_LOGOUT_URL)?;
-        // Anything but a web address would run in our page, or nowhere.
+        // Anything but an http or https URL could run as script in our page.
         redirect_uri::origin(url)?;
         let names_session = client
             .attribute(client_attribute::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED)
@@ -132,7 +132,7 @@ impl Leaving<'_> {
         Some(ClientFrame { name: client.title().to_owned(), href: fields.address(url, ResponseMode::Query) })
     }
 
-    /// The page that tells applications, and leads on.
+    /// Renders the page that notifies the clients and then continues.
     fn tell(&self, frames: &[ClientFrame], next: Option<&str>) -> Response {
         let t = pages::texts(self.asked, self.query);
         let frame = Frame::new(&t, self.asked.realm.realm.title(), &self.asked.origin.root);
@@ -142,7 +142,7 @@ impl Leaving<'_> {
         Page::new(&page, &t).policy(policy).into_response()
     }
 
-    /// The page that says that it is done, with a link to `next` or else to the client.
+    /// Renders the "signed out" page, with a link to `next` or else to the client.
     fn say(&self, client: Option<&ClientView>, next: Option<String>) -> Response {
         let t = pages::texts(self.asked, self.query);
         let name = client.map(|client| t.resolve(client.client.title()).into_owned());

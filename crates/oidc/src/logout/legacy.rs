@@ -1,7 +1,7 @@
-//! Keycloak's older way to sign out: an application posts the refresh token that it holds.
+//! Keycloak's legacy logout, in which a client posts its refresh token.
 //!
-//! It ends the whole session, every application in it. A token whose session is gone, or that has expired, is as
-//! good as signed out. An offline token ends both sessions of its `sid`.
+//! It ends the whole session, for all clients. An expired token, or one whose session is gone, counts as signed out. An
+//! offline token ends both sessions with its `sid`.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ use crate::refusal::Refusal;
 use crate::tokens::verify::Kind;
 use crate::told::{Refused, client_auth_method, details, event};
 
-/// Why nothing was ended.
+/// An error of the legacy logout.
 #[derive(Debug, thiserror::Error)]
 enum LegacyError {
     #[error("https is required")]
@@ -43,7 +43,7 @@ enum LegacyError {
     Proof(#[from] ProofError),
     #[error(transparent)]
     Policy(#[from] Violation),
-    #[error("something behind us failed")]
+    #[error("internal error")]
     Failure(#[from] keyraft_core::Error),
 }
 
@@ -62,7 +62,7 @@ impl LegacyError {
         }
     }
 
-    /// Leaves the event, if there is one of it.
+    /// Emits the error event, if this error has one.
     fn tell(&self, oidc: &Oidc, asked: &Asked, params: &Params, client: Option<&Client>) {
         let (word, reason) = match self {
             Self::Client(error) => (error.word(), None),
@@ -80,7 +80,7 @@ impl LegacyError {
     }
 }
 
-/// Answers such a post.
+/// Handles the request.
 pub(super) async fn post(oidc: &Oidc, asked: &Asked, params: &Params) -> Response {
     let cors = Cors::new(asked);
     let answer = async {
@@ -117,7 +117,7 @@ pub(super) async fn post(oidc: &Oidc, asked: &Asked, params: &Params) -> Respons
     answer.await.unwrap_or_else(IntoResponse::into_response)
 }
 
-/// Ends the session of the token; says which one that was.
+/// Ends the token's session and returns it.
 async fn end(
     oidc: &Oidc,
     asked: &Asked,
@@ -135,7 +135,7 @@ async fn end(
     if token.text("azp") != Some(&client.client.client_id) {
         return Err(LegacyError::OtherClient);
     }
-    // Who stole a bound token must not sign its owner out of every application.
+    // A stolen bound token must not be able to sign its user out of every client.
     if token.key().is_some() {
         let proven = dpop::proof(oidc, asked, &Method::POST, "logout", None).await?;
         dpop::confirm(&token, proven.as_deref())?;

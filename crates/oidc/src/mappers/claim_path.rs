@@ -1,17 +1,17 @@
-//! The claim that a mapper writes: a name, or names of nested objects with dots between.
+//! The name of a mapper's claim, in which dots denote nested objects.
 
 use std::borrow::Cow;
 
 use keyraft_wire::oidc::claims::{Claim, Claims, Text};
 
-/// Stands for the client that a role is of.
+/// The placeholder for the client that owns a role.
 pub(super) const CLIENT_ID: &str = "${client_id}";
 
-/// A claim name, cut at its dots; `\.` is a dot in a name, and so is one that ends no name.
+/// A claim name split at its dots. `\.` is a literal dot, and so is a dot that ends no name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ClaimPath(Vec<String>);
 
-/// Claims of the protocol that are no free claims.
+/// The claims that the protocol reserves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reserved {
     Sub,
@@ -21,7 +21,7 @@ pub(super) enum Reserved {
     AuthTime,
     /// All of `realm_access` or `resource_access`.
     Roles(&'static str),
-    /// The server's alone: no mapper may say when a token ends, who made it, or whose session it is of.
+    /// A claim that no mapper may write, such as a token's expiry, issuer or session.
     Untouchable,
 }
 
@@ -56,7 +56,7 @@ impl ClaimPath {
         self.0.iter().map(|word| filled(word, client_id).into_owned()).collect()
     }
 
-    /// The second word of it, with `${client_id}` filled in where there is one: whose roles they are, where
+    /// Returns the second segment with `${client_id}` expanded, which names the roles' client if
     /// [`Self::is_client_roles`].
     pub(super) fn owner<'a>(&'a self, client_id: Option<&'a str>) -> Text<'a> {
         match (self.0.get(1).map_or(CLIENT_ID, String::as_str), client_id) {
@@ -72,7 +72,7 @@ pub(super) fn filled<'a>(text: &'a str, client_id: &str) -> Cow<'a, str> {
     if text.contains(CLIENT_ID) { text.replace(CLIENT_ID, client_id).into() } else { text.into() }
 }
 
-/// Where the first name ends: at a dot with something before it.
+/// Returns the end of the first name: a dot that is not at the start.
 fn first_end(text: &str) -> Option<usize> {
     let mut chars = text.char_indices();
     while let Some((at, c)) = chars.next() {
@@ -95,7 +95,7 @@ fn unescaped(text: &str) -> String {
 }
 
 impl Reserved {
-    /// What a path, with everything filled in, would write to.
+    /// Returns the reserved claim that an expanded path would write to, if any.
     pub(super) fn of(path: &[String]) -> Option<Self> {
         let name = path.first()?;
         let reserved = match name.as_str() {
@@ -104,17 +104,17 @@ impl Reserved {
             "aud" => Self::Aud,
             "acr" => Self::Acr,
             "auth_time" => Self::AuthTime,
-            // Where role mappers write; a role mapper decides itself.
+            // Role mappers write here and apply their own rules.
             "realm_access" | "resource_access" if path.len() > 1 => return None,
             "realm_access" => Self::Roles("realm_access"),
             "resource_access" => Self::Roles("resource_access"),
-            // Among them claims that bind a token to a key, a session or another token.
+            // These include the claims that bind a token to a key, a session or another token.
             "jti" | "typ" | "iat" | "exp" | "iss" | "scope" | "nonce" | "session_state" | "at_hash"
             | "c_hash" | "s_hash" | "allowed-origins" | "cnf" | "events" | "aud_x" | "prov" | "reuse_id"
             | "sid" => Self::Untouchable,
             _ => return None,
         };
-        // A claim of the protocol has no members.
+        // A reserved claim has no nested fields.
         Some(if path.len() == 1 { reserved } else { Self::Untouchable })
     }
 
@@ -139,7 +139,7 @@ impl Reserved {
                     })
                     .collect();
             }
-            // Another type than the claim has, or a claim that no mapper writes.
+            // The value has the wrong type, or no mapper may write this claim.
             _ => {}
         }
     }

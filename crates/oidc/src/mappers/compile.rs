@@ -1,4 +1,4 @@
-//! Reads a mapper's configuration, as Keycloak names its members.
+//! Compiles a mapper from its configuration, which uses Keycloak's keys.
 
 use keyraft_core::mappers::{
     bounds::{self, MAX_DEPTH},
@@ -12,21 +12,21 @@ use super::organizations::Details;
 use super::user::{AddressNames, Property};
 use super::{ClaimPath, JsonType, Mapper, Places, Source};
 
-/// Adds to what is said of organizations.
+/// Extends the organization claim.
 const PRIORITY_ORGANIZATION_GROUPS: u8 = 10;
 /// Renames roles.
 const PRIORITY_ROLE_NAME: u8 = 10;
 /// Adds roles.
 const PRIORITY_HARDCODED_ROLE: u8 = 20;
-/// Counts the owners of roles as audience, once all roles are known.
+/// Adds the clients of roles to the audience, once all roles are known.
 const PRIORITY_AUDIENCE_RESOLVE: u8 = 30;
 /// Writes roles.
 const PRIORITY_ROLES: u8 = 40;
-/// Has the last word on who the user is.
+/// Runs last, so that it determines `sub`.
 const PRIORITY_PAIRWISE: u8 = 50;
 
 impl Mapper {
-    /// Reads a mapper; nothing for one of another protocol, of an unknown kind, without what it needs, or beyond bounds.
+    /// Compiles a mapper; `None` if it is for another protocol, of an unknown type, incomplete or over the limits.
     pub fn compile(mapper: &ProtocolMapper) -> Option<Self> {
         if mapper.protocol != "openid-connect" || bounds::excess(mapper).is_some() {
             return None;
@@ -61,7 +61,7 @@ impl Mapper {
     pub fn compile_all<'m>(mappers: impl Iterator<Item = &'m ProtocolMapper>) -> Vec<Self> {
         let mut compiled: Vec<_> = mappers.filter_map(Self::compile).collect();
         compiled.sort_by_key(|mapper| mapper.priority);
-        // Groups are told where organizations are, or not at all.
+        // Groups are written into the organization claim, or not at all.
         let organizations = compiled.iter().find(|mapper| matches!(mapper.source, Source::Organizations(_)));
         let place = organizations.map(|mapper| mapper.claim.clone());
         compiled.retain_mut(|mapper| match (&mapper.source, &place) {
@@ -105,7 +105,7 @@ fn source(mapper: &ProtocolMapper) -> Option<Source> {
         }
         "oidc-usersessionmodel-note-mapper" => {
             Source::SessionNote(match text("user.session.note")?.as_str() {
-                // Its name before Keycloak 22: exports of those days have mappers for it in every service account.
+                // The name before Keycloak 22; older exports have a mapper for it in every service account.
                 "clientId" => notes::CLIENT_ID.to_owned(),
                 name => name.to_owned(),
             })
@@ -153,12 +153,12 @@ const fn priority(source: &Source) -> u8 {
     }
 }
 
-/// What the configuration says, within what the kind can take part in. Not configured means, for userinfo,
-/// as the ID token; for introspection, as the access token.
+/// Returns the configured targets that the mapper type supports. Userinfo defaults to the ID token's option, and
+/// introspection to the access token's.
 fn places(mapper: &ProtocolMapper, source: &Source) -> Places {
     let is = |name| mapper.is_config(name);
     let or = |name, otherwise| if mapper.config(name).is_some() { is(name) } else { otherwise };
-    // These two had no switches in earlier releases of Keycloak, whose exports say nothing.
+    // These two had no options in earlier Keycloak releases, so their exports omit them.
     let is_usual = matches!(source, Source::AllowedOrigins | Source::AudienceResolve);
     let (access, id) = (or("access.token.claim", is_usual), is("id.token.claim"));
     let all = Places {
@@ -176,7 +176,7 @@ fn places(mapper: &ProtocolMapper, source: &Source) -> Places {
         Source::Acr | Source::Audience(_) => Places { userinfo: false, ..all },
         Source::Amr => Places { userinfo: false, introspection: false, ..all },
         Source::SessionState => Places { introspection: is("introspection.token.claim"), ..all },
-        // It has no switches: one token that named the user would give him away.
+        // It has no options: a single token with the real subject would defeat pairwise subjects.
         Source::PairwiseSub { .. } => Places {
             access: true,
             lightweight: true,
@@ -185,7 +185,7 @@ fn places(mapper: &ProtocolMapper, source: &Source) -> Places {
             introspection: true,
             response: false,
         },
-        // It has no switches: it is there to be in the access token.
+        // It has no options: its only purpose is to appear in the access token.
         Source::Nonce => Places { access: true, ..Places::default() },
         Source::HardcodedRole { .. } | Source::RoleName { .. } => Places::default(),
         _ => all,

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum JsonType {
-    /// Also where none is named.
+    /// The default.
     #[default]
     Text,
     Long,
@@ -26,17 +26,17 @@ impl JsonType {
         }
     }
 
-    /// The text as a value of this type; nothing if it does not read as one.
+    /// Converts a string to this type; `None` if it does not parse.
     pub(super) fn convert(self, text: &str) -> Option<Claim<'_>> {
         if self == Self::Text { Some(Claim::Text(text.into())) } else { self.parsed(text) }
     }
 
-    /// The same of a text that may be made for it.
+    /// Like [`Self::convert`] for a string that may be owned.
     pub(super) fn convert_text(self, text: Text<'_>) -> Option<Claim<'_>> {
         if self == Self::Text { Some(Claim::Text(text)) } else { self.parsed(&text) }
     }
 
-    /// Values as members of a list, which keeps the place of those that do not read as this type.
+    /// Converts values to list elements. Those that do not parse become `null`.
     pub(super) fn list<'a>(self, values: impl Iterator<Item = Text<'a>>) -> Vec<Claim<'a>> {
         values.map(|value| self.convert_text(value).unwrap_or(Claim::Json(Value::Null))).collect()
     }
@@ -48,7 +48,7 @@ impl JsonType {
             Self::Int => text.parse::<i32>().ok().map(|number| Claim::Number(number.into())),
             Self::Boolean => Some(Claim::Bool(text.eq_ignore_ascii_case("true"))),
             Self::Json if text.len() > MAX_JSON => {
-                tracing::warn!(bytes = text.len(), "a value is too long for JSON in a token, and left out");
+                tracing::warn!(bytes = text.len(), "JSON claim value is too long; omitted from the token");
                 None
             }
             Self::Json => serde_json::from_str(text).ok().map(Claim::Json),

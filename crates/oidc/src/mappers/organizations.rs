@@ -1,4 +1,4 @@
-//! What tokens say of a user's organizations, and of the groups that he is in there.
+//! The claims for a user's organizations and organization groups.
 
 use keyraft_core::{RealmView, UserRecord, organizations};
 use keyraft_model::{Group, Organization, ProtocolMapper, Role};
@@ -7,7 +7,7 @@ use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 use super::{Mapper, Source};
 use crate::tokens::TokenContext;
 
-/// What the organization membership mapper says about each organization.
+/// The details that the organization membership mapper includes for each organization.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a separate option of the mapper")]
 pub(super) struct Details {
@@ -66,8 +66,8 @@ pub(super) fn described<'a>(
     (!his.is_empty()).then_some(Claim::Object(all))
 }
 
-/// The roles that a user's groups give him within each of his organizations, where a mapper tells them. A group that he is not in
-/// himself gives him none there.
+/// Returns the roles from the user's groups in each organization, if a mapper includes them. Only direct group
+/// memberships count.
 pub(crate) fn roles<'a>(
     realm: &'a RealmView,
     user: &UserRecord,
@@ -82,15 +82,15 @@ pub(crate) fn roles<'a>(
     his.map(|one| (one, realm.roles.effective(roles(one)))).collect()
 }
 
-/// The groups of an organization that a user is in himself.
+/// Returns the organization's groups that the user is a direct member of.
 fn groups<'a>(realm: &'a RealmView, user: &UserRecord, of: &Organization) -> Vec<&'a Group> {
     let is_there = |group: &&Group| organizations::of_group(realm, &group.id) == Some(of.id.as_str());
     user.groups.iter().filter_map(|id| realm.organization_groups.find(id)).filter(is_there).collect()
 }
 
 impl Mapper {
-    /// Adds groups, and roles where they are wanted, to what the mapper of organizations wrote. Names alone, which have no place
-    /// for them, become objects.
+    /// Adds groups, and roles if configured, to the organization claim. A claim with only aliases is converted to
+    /// objects.
     pub(super) fn put_organization_groups<'a>(
         &'a self,
         claims: &mut Claims<'a>,

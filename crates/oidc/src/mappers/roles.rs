@@ -17,8 +17,7 @@ pub struct Access<'a> {
 }
 
 impl<'a> Access<'a> {
-    /// What a token with these roles carries. `client_id` names clients by their row; roles of a client that it
-    /// does not know are left out.
+    /// Resolves the roles of a token. `client_id` maps a client's UUID to its id; roles of unknown clients are omitted.
     pub fn resolve<'c>(
         granted: &[&'a Role],
         mappers: &[Mapper],
@@ -48,7 +47,7 @@ impl<'a> Access<'a> {
         access
     }
 
-    /// The clients that own some of the roles, sorted: those whose names [`Access::resolve`] will ask for.
+    /// Returns the sorted clients that own any of the roles, whose ids [`Access::resolve`] will need.
     pub fn owners(granted: impl Iterator<Item = &'a Role>) -> Vec<&'a ClientUuid> {
         let mut owners: Vec<_> = granted.filter_map(|role| role.client.as_ref()).collect();
         owners.sort_unstable();
@@ -140,7 +139,7 @@ impl Mapper {
         for (client, roles) in
             access.clients.iter().filter(|(client, _)| only.is_none_or(|only| only == client))
         {
-            // Where one client is named, its name is not filled in.
+            // If the mapper names one client, `${client_id}` in the prefix is not expanded.
             let prefix = if only.is_none() { filled(prefix, client) } else { prefix.into() };
             if self.multivalued && is_access(target) && self.put_access(claims, Some(client), roles, &prefix)
             {
@@ -150,8 +149,7 @@ impl Mapper {
         }
     }
 
-    /// Adds role names to those that an access token has a place of its own for, if that is where this mapper writes; `client`
-    /// is the one whose roles they are.
+    /// Adds role names to `realm_access` or `resource_access` if this mapper writes there; `client` owns the roles.
     fn put_access<'a>(
         &'a self,
         claims: &mut Claims<'a>,
@@ -174,14 +172,14 @@ impl Mapper {
         true
     }
 
-    /// Adds role names to a free claim; several clients may write to the same one.
+    /// Adds role names to a custom claim; several clients may write to the same one.
     fn put_roles<'a>(&self, claims: &mut Claims<'a>, path: Vec<String>, roles: &'a [Text<'_>], prefix: &str) {
         let mut names = prefixed(roles, prefix);
         match Reserved::of(&path) {
             Some(Reserved::Aud) => {
                 return merge(&mut claims.aud, names.take(if self.multivalued { usize::MAX } else { 1 }));
             }
-            // Who may name a role, or a client, must not say by that whose token it is.
+            // Permission to name a role or a client must not allow setting the token's identity claims.
             Some(_) => return,
             None => {}
         }
@@ -200,7 +198,7 @@ impl Mapper {
     }
 }
 
-/// Joins the roles that other mappers wrote to those of role mappers, which would be written in their place.
+/// Merges roles that other mappers wrote into those of the role mappers, which would otherwise replace them.
 pub(super) fn adopt(claims: &mut Claims<'_>) {
     let written = |name| claims.other.get(name).and_then(|claim| serde_json::to_value(claim).ok());
     let roles = |of: &Value| {

@@ -1,4 +1,4 @@
-//! What a client knows a person by (OpenID Connect Core 1.0 section 8).
+//! Subject identifiers (OpenID Connect Core 1.0 section 8).
 
 use keyraft_core::{ClientView, RealmView, mappers::pairwise};
 use keyraft_model::{Client, UserId};
@@ -6,14 +6,15 @@ use keyraft_wire::oauth::redirect_uri;
 
 use crate::tokens::GrantedScopes;
 
-/// The sector that the client is of, for pairwise subjects; of `base_url`, the server's own, the host counts. One that its
-/// redirect URIs no longer tell is a sector of the client's own: nobody else's subjects are the same.
+/// Returns the client's sector for pairwise subjects. Only the host of the server's `base_url` matters.
+///
+/// If the redirect URIs no longer determine a sector, the client gets one of its own, which no other client shares.
 pub(super) fn sector(client: &Client, base_url: &str, list: Option<&str>) -> String {
     let root = redirect_uri::resolve_root_url(client.root_url.as_deref(), base_url);
     pairwise::sector(list, client, &root).unwrap_or_else(|_| client.client_id.clone())
 }
 
-/// The `sub` of a user where there is no session any more: by the mappers of the client and of its default scopes.
+/// Returns a user's `sub` without a session, using the mappers of the client and its default scopes.
 pub(crate) fn at_client(realm: &RealmView, issuer: &str, client: &ClientView, user: &UserId) -> String {
     let scopes = GrantedScopes::of(realm, client, None);
     let of_scopes = scopes.iter().flat_map(|scope| &scope.protocol_mappers);

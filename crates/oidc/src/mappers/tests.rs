@@ -280,7 +280,7 @@ fn userinfo_has_no_place_for_the_protocols_own_claims() {
     }
 }
 
-/// What a token of alice, who is in these organizations, says of them; `Err`: nobody may ask so.
+/// Returns the organization claim of alice as a member of these organizations; `Err` for an invalid scope.
 fn organizations(of: &[&str], config: &Value, requested: &str) -> Result<(String, Option<Value>), String> {
     let named = |(alias, enabled): (&str, bool)| keyraft_model::Organization {
         id: format!("id-{alias}").as_str().into(),

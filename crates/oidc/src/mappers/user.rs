@@ -1,4 +1,4 @@
-//! Values that mappers read from a user and his groups.
+//! The values that mappers read from a user and their groups.
 
 use keyraft_core::{RealmView, UserRecord};
 use keyraft_model::{ProtocolMapper, User};
@@ -6,7 +6,7 @@ use keyraft_wire::oidc::claims::{Claim, Object};
 
 use super::convert::JsonType;
 
-/// A member of a user that is no attribute.
+/// A user field that is not an attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Property {
     Id,
@@ -23,7 +23,7 @@ pub(super) enum Property {
 
 impl Property {
     pub(super) fn parse(name: &str) -> Option<Self> {
-        // Keycloak makes the name of a getter of it, so the case of the first letter does not count.
+        // Keycloak derives a getter name from it, so the case of the first letter is ignored.
         let (first, rest) = name.split_at_checked(1)?;
         let name = first.to_ascii_lowercase() + rest;
         Some(match name.as_str() {
@@ -65,8 +65,8 @@ impl Property {
     }
 }
 
-/// The values of a user's attribute; of the first of his groups (or the group it stands in) that has it
-/// where he has none; of all of them with `aggregate`.
+/// Returns the values of a user's attribute, or else those of the first group or ancestor group that has it. With
+/// `aggregate`, returns all of them.
 pub(super) fn attribute<'a>(
     realm: &'a RealmView,
     record: &'a UserRecord,
@@ -103,7 +103,7 @@ fn own_attribute<'a>(user: &'a User, name: &str) -> impl Iterator<Item = &'a str
     one.into_iter().chain(many.iter().map(String::as_str))
 }
 
-/// Paths or names of the groups that a user is in himself.
+/// Returns the paths or names of the user's direct groups.
 pub(super) fn groups<'a>(realm: &'a RealmView, record: &'a UserRecord, full_path: bool) -> Option<Claim<'a>> {
     let found = record.groups.iter().filter_map(|id| realm.groups.find(id));
     let names = found.map(|group| {
@@ -113,7 +113,7 @@ pub(super) fn groups<'a>(realm: &'a RealmView, record: &'a UserRecord, full_path
     (!list.is_empty()).then_some(Claim::List(list))
 }
 
-/// From which attributes an address is put together.
+/// The attribute names for the parts of the `address` claim.
 #[derive(Clone, Debug)]
 pub(super) struct AddressNames([(&'static str, String); 6]);
 

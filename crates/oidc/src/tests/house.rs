@@ -1,4 +1,4 @@
-//! The endpoints over a real store and a real cluster of one, in a folder of their own.
+//! A test server with a real store and a single-node cluster in a temporary directory.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -55,7 +55,7 @@ impl RealmSource for Realms {
     }
 }
 
-/// What came back.
+/// A response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: StatusCode,
@@ -68,7 +68,7 @@ impl Answer {
         serde_json::from_str(&self.text).unwrap_or_default()
     }
 
-    /// A member that is text; empty if there is none.
+    /// Returns a string field, or an empty string if it is missing.
     pub(crate) fn get(&self, name: &str) -> String {
         self.json()[name].as_str().unwrap_or_default().to_owned()
     }
@@ -145,7 +145,7 @@ impl House {
         self.send(request, body).await
     }
 
-    /// Tokens of alice at `app` by her password.
+    /// Gets tokens for alice at `app` with the password grant.
     pub(crate) async fn tokens(&self, realm: &str, scope: &str) -> Answer {
         let fields =
             [("grant_type", "password"), ("username", "alice"), ("password", "pw"), ("scope", scope)];
@@ -165,7 +165,7 @@ impl House {
         self.send(request.header(header::AUTHORIZATION, format!("Bearer {token}")), Body::empty()).await
     }
 
-    /// Whether a token is active, asked by `api` with this hint.
+    /// Whether `api` sees the token as active when it introspects with this hint.
     pub(crate) async fn is_active(&self, realm: &str, token: &str, hint: Option<&str>) -> bool {
         let mut fields = vec![("client_id", "api"), ("client_secret", "s"), ("token", token)];
         fields.extend(hint.map(|hint| ("token_type_hint", hint)));

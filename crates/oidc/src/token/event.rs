@@ -1,4 +1,4 @@
-//! What a token request left behind: its event, in Keycloak's words.
+//! The events of token requests, with Keycloak's types and details.
 
 use std::sync::OnceLock;
 
@@ -17,19 +17,19 @@ use crate::grants::GrantError;
 use crate::tokens::issue::{Issued, TokenSet};
 use crate::told::{self, client_auth_method};
 
-/// A request of which an event tells.
+/// Emits the events of one token request.
 #[derive(Clone, Copy)]
 pub(super) struct Told<'a> {
     pub(super) oidc: &'a Oidc,
     pub(super) asked: &'a Asked,
     pub(super) grant: GrantType,
     pub(super) params: &'a Params,
-    /// Whom it is about, once that is known.
+    /// The user, once known.
     pub(super) about: &'a OnceLock<UserId>,
 }
 
 impl Told<'_> {
-    /// Tokens were issued.
+    /// Emits the event for issued tokens.
     pub(super) fn issued(&self, client: &ClientView, tokens: &TokenSet) {
         let event = || self.of_tokens(client, tokens);
         self.oidc.core.events.passed(&self.asked.realm.realm, self.kind(), event);
@@ -70,9 +70,9 @@ impl Told<'_> {
         Event { session_id: sid, details, ..self.event(self.kind(), Some(client)) }
     }
 
-    /// No tokens were issued.
+    /// Emits the error event.
     pub(super) fn refused(&self, client: Option<&ClientView>, error: &TokenError) {
-        // Of a client that only reads tokens Keycloak says nothing.
+        // Keycloak emits no event for a bearer-only client.
         if matches!(error, TokenError::BearerOnly) {
             return;
         }
@@ -125,13 +125,13 @@ impl Told<'_> {
         }
     }
 
-    /// What every event says: the grant, and how the client was recognised.
+    /// Returns the details of every event: the grant type and the client authentication method.
     fn details(&self, client: Option<&ClientView>) -> Attributes {
         let grant = self.params.standard("grant_type").map(|grant| ("grant_type", grant));
         told::details(grant.into_iter().chain(client.map(|client| client_auth_method(&client.client))))
     }
 
-    /// What the event says of the refresh token that was presented; only of one that was found good.
+    /// Returns the details of the presented refresh token, which must have been verified.
     fn of_refresh_token(&self) -> Attributes {
         let presented = self.params.get("refresh_token").unwrap_or_default();
         let Ok(token) = jose::decode_unverified(presented) else { return Attributes::default() };
@@ -142,7 +142,7 @@ impl Told<'_> {
         )
     }
 
-    /// What the event of an exchange says: whose token came, once it was found good, and what was asked for it.
+    /// Returns the details of an exchange: the subject token's client, once verified, and the requested parameters.
     fn of_exchange(&self, is_good: bool) -> Attributes {
         let mut details = told::details([("auth_method", "token_exchange")]);
         let presented = self.params.get("subject_token").filter(|_| is_good);
@@ -155,7 +155,7 @@ impl Told<'_> {
         details
     }
 
-    /// What the event of a password says: how far the login came, and whose it was to be.
+    /// Adds the details of a password grant: how far the login got, and the username.
     fn of_password(&self, details: &mut Attributes, has_begun: bool) {
         let method = if has_begun { "openid-connect" } else { "oauth_credentials" };
         details.insert("auth_method".to_owned(), method.to_owned());
@@ -173,7 +173,7 @@ impl Told<'_> {
     }
 }
 
-/// Whether the event gives the sentence that the client hears as its `reason`.
+/// Whether the event includes the error description as its `reason`.
 fn has_reason(error: &TokenError) -> bool {
     matches!(
         error,
@@ -194,7 +194,7 @@ fn has_reason(error: &TokenError) -> bool {
     )
 }
 
-/// The event's word for an error, which may tell apart what the client must not.
+/// Returns the event's `error`, which may distinguish cases that the response must not.
 fn word(error: &TokenError, knows_user: bool) -> String {
     let grant = match error {
         TokenError::Grant(grant) => grant,

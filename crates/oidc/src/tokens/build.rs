@@ -1,4 +1,4 @@
-//! The claims of each kind of token. Pure: ids and times come in.
+//! Builds the claims of each kind of token. It is pure: ids and times are arguments.
 
 use keyraft_core::ClientView;
 use keyraft_model::{UnixMs, client_attribute};
@@ -8,18 +8,17 @@ use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
 use super::TokenContext;
 use crate::mappers::{self, Target};
 
-/// The three parts of an access token's `jti` before its random one.
+/// The prefix of an access token's `jti`, before its random part.
 #[derive(Clone, Copy, Debug)]
 pub struct AccessTokenType {
-    /// `on` online, `of` offline, `nt` and `ft` the same where the client has no part of the session, `tr` without a
-    /// stored session.
+    /// `on` online, `of` offline, `nt` and `ft` the same without a client session, `tr` without a stored session.
     pub session: &'static str,
-    /// The grant's two letters.
+    /// The grant's two-letter code.
     pub grant: &'static str,
 }
 
-/// `Bearer` as a client wants it written, in answers and in access tokens. Case means nothing there (RFC 6749 section 5.1),
-/// but some readers have it in small letters.
+/// Returns `Bearer` in the case that the client is configured for. The type is case-insensitive (RFC 6749 section 5.1),
+/// but some clients expect lower case.
 pub fn bearer_type(client: &ClientView) -> &'static str {
     if client.client.is_attribute(client_attribute::TOKEN_RESPONSE_TYPE_BEARER_LOWER_CASE) {
         "bearer"
@@ -28,7 +27,7 @@ pub fn bearer_type(client: &ClientView) -> &'static str {
     }
 }
 
-/// What an ID token vouches for, by half their hashes (OpenID Connect Core 3.1.3.6 and 3.3.2.11, Financial-grade API
+/// The half hashes that bind an ID token to other values (OpenID Connect Core 3.1.3.6 and 3.3.2.11, Financial-grade API
 /// part 2 section 5.1.1).
 #[derive(Clone, Debug, Default)]
 pub struct Hashes {
@@ -40,26 +39,26 @@ pub struct Hashes {
     pub state: Option<String>,
 }
 
-/// Makes claims from one context.
+/// Builds claims from one context.
 #[derive(Clone, Copy, Debug)]
 pub struct TokenBuilder<'a> {
-    /// What they are made of.
+    /// The inputs of the tokens.
     pub context: TokenContext<'a>,
     /// Whether access tokens are lightweight at this client.
     pub is_lightweight: bool,
-    /// Thumbprint of the key that the tokens are bound to.
+    /// The thumbprint of the key that the tokens are bound to.
     pub key: Option<&'a str>,
 }
 
 impl<'a> TokenBuilder<'a> {
-    /// For a context; the client says whether its tokens are lightweight.
+    /// Creates a builder. The client's settings determine whether access tokens are lightweight.
     pub fn new(context: TokenContext<'a>) -> Self {
         let is_lightweight =
             context.client.client.is_attribute(client_attribute::LIGHTWEIGHT_ACCESS_TOKEN_ENABLED);
         Self { context, is_lightweight, key: None }
     }
 
-    /// The same, for tokens that are good only beside a proof by that key (RFC 9449).
+    /// Binds the tokens to this `DPoP` key (RFC 9449).
     #[must_use]
     pub fn bound_to(self, key: Option<&'a str>) -> Self {
         Self { key, ..self }
@@ -74,7 +73,7 @@ impl<'a> TokenBuilder<'a> {
         })
     }
 
-    /// An access token.
+    /// Builds an access token.
     pub fn access_token(&self, kind: AccessTokenType, id: &str, scope: &'a str, end: UnixMs) -> Claims<'a> {
         let weight = if self.is_lightweight { "lt" } else { "rt" };
         let jti = [kind.session, weight, kind.grant, ":", id].concat();
@@ -83,12 +82,12 @@ impl<'a> TokenBuilder<'a> {
         claims.scope = Some(scope.into());
         claims.cnf = self.confirmation();
         if !matches!(kind.session, "on" | "of") {
-            // No session says later whose token it is, or none in which the client has a part.
+            // No session or client session will identify the token's user later.
             claims.sub = Some(self.context.user.user.id.as_str().into());
         }
         let target = if self.is_lightweight { Target::LightweightAccessToken } else { Target::AccessToken };
         mappers::apply(self.context.mappers, &self.context, target, &mut claims);
-        // These say whose authority it has: who may write a mapper must not choose them.
+        // These claims determine the token's permissions, so mappers must not set them.
         claims.azp = Some(self.context.client.client.client_id.as_str().into());
         if claims.sid.is_none() && kind.grant == GrantType::TokenExchange.letters() {
             claims.sub = Some(self.context.user.user.id.as_str().into());
@@ -96,20 +95,20 @@ impl<'a> TokenBuilder<'a> {
         claims
     }
 
-    /// What mappers add to the answer that brings the tokens.
+    /// Returns the fields that mappers add to the token response.
     pub fn beside_tokens(&self) -> Object<'a> {
         mappers::beside_tokens(self.context.mappers, &self.context)
     }
 
-    /// An ID token, bound to what travels beside it.
+    /// Builds an ID token that is bound to the accompanying values.
     pub fn id_token(&self, id: String, beside: Hashes, end: UnixMs) -> Claims<'a> {
         let mut claims = self.detached_signature(id, beside, end);
         mappers::apply(self.context.mappers, &self.context, Target::IdToken, &mut claims);
         claims
     }
 
-    /// An ID token that signs what travels beside it, and tells of the person no more than who it is (Financial-grade
-    /// API part 2 section 5.1).
+    /// Builds an ID token as a detached signature, with no user claims except `sub` (Financial-grade API part 2 section
+    /// 5.1).
     pub fn detached_signature(&self, id: String, beside: Hashes, end: UnixMs) -> Claims<'a> {
         let mut claims = self.base("ID", id.into(), end);
         claims.aud = vec![self.context.client.client.client_id.as_str().into()];
@@ -121,7 +120,7 @@ impl<'a> TokenBuilder<'a> {
         claims
     }
 
-    /// A refresh token for `access`, the access token that it is issued with.
+    /// Builds a refresh token for `access`, the access token that it is issued with.
     pub fn refresh_token(
         &self,
         access: &Claims<'a>,
@@ -134,7 +133,7 @@ impl<'a> TokenBuilder<'a> {
             aud: vec![self.context.issuer.into()],
             sub: access.sub.clone(),
             nonce: access.nonce.clone(),
-            // A client with a secret proves itself by that.
+            // A confidential client authenticates with its credentials instead.
             cnf: self.confirmation().filter(|_| self.context.client.client.public_client),
             scope: Some(refresh.scope.into()),
             aud_x: access.aud.clone(),
@@ -144,7 +143,7 @@ impl<'a> TokenBuilder<'a> {
         }
     }
 
-    /// What every token of a client says.
+    /// Returns the claims that all tokens share.
     fn base(&self, typ: &'static str, jti: Text<'a>, end: UnixMs) -> Claims<'a> {
         Claims {
             exp: Some(end.secs()),
@@ -158,7 +157,7 @@ impl<'a> TokenBuilder<'a> {
         }
     }
 
-    /// What the userinfo endpoint tells: `sub` and what mappers add, all of it free of order.
+    /// Builds the userinfo response: `sub` and the mapped claims, in no fixed order.
     pub fn userinfo(&self) -> Object<'a> {
         let mut claims = Claims::default();
         mappers::apply(self.context.mappers, &self.context, Target::UserInfo, &mut claims);
@@ -173,15 +172,15 @@ impl<'a> TokenBuilder<'a> {
     }
 }
 
-/// What a refresh token says that its access token does not.
+/// The claims of a refresh token that its access token lacks.
 #[derive(Clone, Debug)]
 pub struct RefreshClaims<'a> {
-    /// Its id.
+    /// The token id.
     pub jti: String,
-    /// Everything granted.
+    /// The full granted scope.
     pub scope: &'a str,
     /// Whether it belongs to an offline session.
     pub is_offline: bool,
-    /// Its chain, in realms that revoke refresh tokens.
+    /// The id of its rotation chain, in realms that revoke refresh tokens.
     pub reuse_id: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! Everything a token is made of.
+//! The inputs of a token.
 
 use keyraft_cluster::session::Notes;
 use keyraft_core::{ClientView, RealmView, UserRecord};
@@ -10,28 +10,28 @@ use keyraft_wire::oidc::claims::Text;
 use super::GrantedScopes;
 use crate::mappers::{Access, Mapper};
 
-/// What token builders and mappers read; the same for all tokens of one answer.
+/// The inputs of token builders and mappers, shared by all tokens of one response.
 #[derive(Clone, Copy, Debug)]
 pub struct TokenContext<'a> {
     /// The realm.
     pub realm: &'a RealmView,
-    /// Its issuer.
+    /// The realm's issuer.
     pub issuer: &'a str,
     /// The server's base URL, for clients without a root URL of their own.
     pub base_url: &'a str,
     /// The client that the tokens are issued to.
     pub client: &'a ClientView,
-    /// Whom they speak of.
+    /// The user.
     pub user: &'a UserRecord,
-    /// His roles, as far as the client may see them.
+    /// The user's roles that are in the client's scope.
     pub access: &'a Access<'a>,
-    /// The roles that he has within organizations, where a mapper tells them.
+    /// The user's roles within organizations, if a mapper includes them.
     pub organization_access: &'a [(&'a Organization, Access<'a>)],
     /// The granted scopes.
     pub scopes: &'a GrantedScopes<'a>,
     /// The mappers of client and scopes.
     pub mappers: &'a [Mapper],
-    /// The user session's handle; none for a token without a session.
+    /// The session id; `None` for a token without a session.
     pub sid: Option<&'a str>,
     /// Notes of the user session.
     pub session_notes: &'a Notes,

@@ -1,7 +1,7 @@
-//! Tokens that the browser carries to the client: implicit and hybrid flow (OpenID Connect Core 3.2 and 3.3).
+//! Issues the front-channel tokens of the implicit and hybrid flows (OpenID Connect Core 3.2 and 3.3).
 //!
-//! Whoever reads the address reads them, so a client gets them only where its implicit flow is switched on, and never a
-//! refresh token.
+//! Anyone who sees the URL sees the tokens, so they require the client's implicit flow to be enabled and never include
+//! a refresh token.
 
 use std::sync::Arc;
 
@@ -17,36 +17,36 @@ use super::{
 };
 use crate::notes;
 
-/// For whom, and what is asked for.
+/// A request for front-channel tokens.
 #[derive(Clone, Copy, Debug)]
 pub struct Wanted<'a> {
     /// The realm.
     pub realm: &'a Arc<RealmView>,
-    /// Its issuer.
+    /// The realm's issuer.
     pub issuer: &'a str,
-    /// The server's base URL for it.
+    /// The server's base URL for this realm.
     pub base_url: &'a str,
     /// The client.
     pub client: &'a Arc<ClientView>,
-    /// Who signed in.
+    /// The authenticated user.
     pub user: &'a UserRecord,
-    /// His session.
+    /// The user's session.
     pub session: &'a UserSession,
-    /// Words of the granted scopes.
+    /// The granted scopes, space-separated.
     pub scope: &'a str,
-    /// What the client asked for.
+    /// The response type.
     pub kind: ResponseType,
     /// `nonce` of its request.
     pub nonce: Option<&'a str>,
     /// `state` of its request.
     pub state: Option<&'a str>,
-    /// The code that travels beside the tokens.
+    /// The authorization code that accompanies the tokens.
     pub code: Option<&'a str>,
-    /// The log's clock.
+    /// The current time by the cluster's clock.
     pub now: UnixMs,
 }
 
-/// The tokens that were asked for.
+/// The issued front-channel tokens.
 #[derive(Debug)]
 pub struct FrontTokens {
     /// The ID token.
@@ -55,19 +55,19 @@ pub struct FrontTokens {
     pub access_token: Option<String>,
     /// `token_type` of the access token.
     pub token_type: &'static str,
-    /// Seconds that they live.
+    /// The tokens' lifespan in seconds.
     pub expires_in: i64,
-    /// What the access token is good for.
+    /// The access token's scope.
     pub scope: String,
     /// `jti` of the access token, or the one that it would have had.
     pub id: String,
 }
 
-/// Makes them.
+/// Issues the tokens.
 ///
 /// # Errors
 ///
-/// [`Error::Unavailable`], or [`Error::Internal`] where the realm has no key for what the client asks.
+/// [`Error::Unavailable`], or [`Error::Internal`] if the realm has no key for the client's algorithm.
 pub async fn issue(sources: Sources<'_>, wanted: Wanted<'_>) -> Result<FrontTokens, Error> {
     let Wanted { client, user, session, kind, now, .. } = wanted;
     let realm = &signing_realm(sources.core, wanted.realm, client).await?;
@@ -86,7 +86,7 @@ pub async fn issue(sources: Sources<'_>, wanted: Wanted<'_>) -> Result<FrontToke
     let life = if kind.code { limits::access_token_end } else { limits::implicit_token_end };
     let end = life(&realm.realm, &client.client, held.map(|held| (session, held)), now);
     let scope = subject.scopes().visible();
-    // Whatever the scope: no offline session begins without a refresh token.
+    // Always online, whatever the scope: no offline session starts without a refresh token.
     let named = AccessTokenType { session: "on", grant: "na" };
     let claims = builder.access_token(named, &random::uuid(), &scope, end);
     let id = claims.jti.as_deref().unwrap_or_default().to_owned();

@@ -1,5 +1,5 @@
-//! Issues the tokens that a grant brought: the answer of the token endpoint (RFC 6749 section 5.1, OpenID
-//! Connect Core 3.1.3.3).
+//! Issues the tokens for a redeemed grant and builds the token response (RFC 6749 section 5.1, OpenID Connect Core
+//! 3.1.3.3).
 
 use std::sync::Arc;
 
@@ -21,18 +21,18 @@ use crate::Oidc;
 use crate::asked::Asked;
 use crate::notes;
 
-/// What a grant was redeemed for.
+/// The result of redeeming a grant.
 #[derive(Debug)]
 pub struct Authorization {
     /// The grant.
     pub grant: GrantType,
-    /// Whom it speaks of.
+    /// The user.
     pub user: Arc<UserRecord>,
-    /// The scope that was granted: words, unknown ones count for nothing.
+    /// The granted scope, space-separated. Unknown values are ignored.
     pub scope: String,
-    /// The scope that this answer is narrowed to.
+    /// The scope that this response is narrowed to.
     pub narrowed: Option<String>,
-    /// The session; none for a client's own tokens.
+    /// The session; `None` for a service account's tokens without one.
     pub session: Option<UserSession>,
     /// Notes that mappers read where there is no session.
     pub notes: Notes,
@@ -42,24 +42,24 @@ pub struct Authorization {
     pub acr: Option<String>,
     /// Id and chain of the refresh token that must be issued, where the realm revokes them.
     pub rotation: Option<Rotated>,
-    /// The clients that the tokens are to be for; all that they could be, where none is named.
+    /// The requested audience; empty means no restriction.
     pub audience: Vec<String>,
-    /// Thumbprint of the key that the tokens are bound to.
+    /// The thumbprint of the key that the tokens are bound to.
     pub key: Option<String>,
-    /// What an exchange asks for.
+    /// The options of a token exchange.
     pub exchange: Option<Exchange>,
-    /// The log's clock.
+    /// The current time by the cluster's clock.
     pub now: UnixMs,
 }
 
-/// What an exchange issues (RFC 8693 section 2.2.1).
+/// The options of a token exchange (RFC 8693 section 2.2.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exchange {
     /// The kind of token.
     pub issued: Issued,
-    /// Whether an ID token is to stand beside it.
+    /// Whether to issue an ID token too.
     pub wants_id_token: bool,
-    /// Whether the client has no part of the session.
+    /// Whether the client has no client session.
     pub is_guest: bool,
 }
 
@@ -73,12 +73,12 @@ pub enum Issued {
 }
 
 impl Issued {
-    /// The kind of that name.
+    /// Parses a token type URN.
     pub fn named(text: &str) -> Option<Self> {
         [Self::AccessToken, Self::RefreshToken, Self::IdToken].into_iter().find(|kind| kind.as_str() == text)
     }
 
-    /// The name as it stands in messages.
+    /// Returns the token type URN.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::AccessToken => "urn:ietf:params:oauth:token-type:access_token",
@@ -88,27 +88,27 @@ impl Issued {
     }
 }
 
-/// Why there are no tokens.
+/// A failure to issue tokens.
 #[derive(Debug, thiserror::Error)]
 pub enum IssueError {
-    /// They would not be for these clients, although they were to be.
-    #[error("not for {0}")]
+    /// The tokens would not include this requested audience.
+    #[error("requested audience is not available: {0}")]
     Audience(String),
-    /// Something behind us failed.
-    #[error("something behind us failed")]
+    /// An internal error.
+    #[error("internal error")]
     Failure(#[from] Error),
 }
 
 /// The refresh token that replaces one that was used.
 #[derive(Clone, Debug)]
 pub struct Rotated {
-    /// Its id.
+    /// The token id.
     pub jti: String,
-    /// Its chain.
+    /// The id of its rotation chain.
     pub reuse_id: String,
 }
 
-/// The answer, members in Keycloak's order.
+/// The token response, with fields in Keycloak's order.
 #[derive(Debug, Serialize)]
 pub struct TokenSet {
     access_token: String,
@@ -126,7 +126,7 @@ pub struct TokenSet {
     scope: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     issued_token_type: Option<&'static str>,
-    /// What mappers add.
+    /// The fields that mappers add.
     #[serde(flatten)]
     beside: serde_json::Map<String, Value>,
     #[serde(skip)]
@@ -149,14 +149,14 @@ impl TokenSet {
         &self.scope
     }
 
-    /// Room for it as JSON, in bytes, unless mappers put much beside the tokens.
+    /// Estimates the JSON size in bytes, not counting large mapper fields.
     pub(crate) fn usual_size(&self) -> usize {
         let tokens = [Some(&self.access_token), self.refresh_token.as_ref(), self.id_token.as_ref()];
         tokens.into_iter().flatten().map(String::len).sum::<usize>() + self.scope.len() + 512
     }
 }
 
-/// What the request's event tells of the tokens.
+/// The details of the issued tokens, for the event.
 #[derive(Debug)]
 pub(crate) struct Made {
     /// `jti` of the access token.
@@ -165,15 +165,15 @@ pub(crate) struct Made {
     pub(crate) refresh: Option<String>,
     /// Whether that is an offline token.
     pub(crate) is_offline: bool,
-    /// Whom the tokens speak of.
+    /// The username of the tokens' user.
     pub(crate) username: String,
 }
 
-/// Makes the tokens, as the `effects` of client policies ask.
+/// Issues the tokens, applying the `effects` of client policies.
 ///
 /// # Errors
 ///
-/// See [`IssueError`]; [`Error::Internal`] where the realm has no key for what the client asks.
+/// See [`IssueError`]; [`Error::Internal`] if the realm has no key for the client's algorithm.
 pub async fn issue(
     oidc: &Oidc,
     asked: &Asked,
@@ -189,7 +189,7 @@ pub async fn issue(
         None => granted,
     };
     let all = granted.all();
-    // As the original does: an answer narrowed to less than `openid` still brings the ID token.
+    // As in Keycloak, a response that is narrowed to exclude `openid` still has an ID token.
     let exchange = authorization.exchange;
     let is_openid = exchange.map_or(granted.is_openid(), |exchange| exchange.wants_id_token);
     let scopes = match &authorization.narrowed {
@@ -239,7 +239,7 @@ pub async fn issue(
         },
         refresh_token,
         token_type: match exchange.map(|exchange| exchange.issued) {
-            // What is no access token is used in another way (RFC 8693 section 2.2.1).
+            // The token type of anything but an access token is `N_A` (RFC 8693 section 2.2.1).
             Some(Issued::IdToken) => "N_A",
             _ if access_key.is_some() => "DPoP",
             _ => bearer_type(client),
@@ -254,7 +254,7 @@ pub async fn issue(
     })
 }
 
-/// The realm with the keys that the client's tokens are signed with, made if they are missing.
+/// Returns the realm with the keys for the client's tokens, generating them if they are missing.
 pub(super) async fn signing_realm(
     core: &Core,
     realm: &Arc<RealmView>,
@@ -268,17 +268,17 @@ pub(super) async fn signing_realm(
     Ok(realm)
 }
 
-/// Whether a client gets refresh tokens for people. Without them nothing could ever use an offline session.
+/// Whether a client gets refresh tokens for users. Without them, an offline session could never be used.
 pub fn uses_refresh_tokens(client: &ClientView) -> bool {
     client.client.attribute(client_attribute::USE_REFRESH_TOKENS).is_none_or(|text| text == "true")
 }
 
-/// The latest of the times before which tokens count for nothing.
+/// Returns the latest not-before time of the realm, the client and the user.
 pub fn not_before(realm: &RealmView, client: &ClientView, user: &UserRecord) -> i64 {
     realm.realm.not_before.max(client.client.not_before).max(user.user.not_before)
 }
 
-/// When the tokens of this answer end.
+/// The expiry times of a response's tokens.
 struct Ends {
     access: UnixMs,
     refresh: Option<UnixMs>,
@@ -313,7 +313,7 @@ struct Maker<'a> {
 }
 
 impl<'a> Maker<'a> {
-    /// Access token, ID token and refresh token, as far as they are due.
+    /// Builds the access token and, if they apply, the ID token and refresh token.
     fn make(&self, visible: &'a str, all: &'a str, ends: &Ends) -> Result<Tokens, IssueError> {
         let session = self.authorization.session.as_ref();
         let kind = AccessTokenType {
@@ -366,7 +366,7 @@ impl<'a> Maker<'a> {
         self.authorization.exchange.is_some_and(|exchange| exchange.is_guest)
     }
 
-    /// An ID token, bound to the access token that stands beside it.
+    /// Builds an ID token that is bound to the accompanying access token.
     fn id_token(&self, access_token: Option<&str>, end: UnixMs) -> Result<String, Error> {
         let key = Use::IdToken.key(self.realm, &self.client.client)?;
         let at_hash = access_token.map(|token| jose::half_hash(key.algorithm(), token));
@@ -375,7 +375,7 @@ impl<'a> Maker<'a> {
         sign(Use::IdToken, self.realm, &self.client.client, &claims)
     }
 
-    /// Id and chain of the refresh token: those that the rotation promised, else fresh ones.
+    /// Returns the id and chain of the refresh token: those from the rotation, or else new ones.
     fn refresh_ids(&self) -> (String, Option<String>) {
         if let Some(next) = &self.authorization.rotation {
             return (next.jti.clone(), Some(next.reuse_id.clone()));
@@ -399,7 +399,7 @@ impl<'a> Maker<'a> {
     }
 }
 
-/// Keeps of an access token what concerns these clients; everything, where none is named.
+/// Restricts an access token to these clients; does nothing if the list is empty.
 fn restrict(claims: &mut Claims<'_>, audience: &[String]) -> Result<(), IssueError> {
     if audience.is_empty() {
         return Ok(());

@@ -1,5 +1,7 @@
-//! What a client scope with a mapper of organizations asks for, which is `organization` unless somebody renamed it:
-//! `organization` the one that the user is in, `organization:*` all of his, `organization:ALIAS` that one.
+//! Interprets the scope with the organization mapper, by default named `organization`.
+//!
+//! `organization` requests the user's only organization, `organization:*` all of them, and `organization:ALIAS` a
+//! specific one.
 
 use keyraft_core::{
     RealmView,
@@ -7,17 +9,17 @@ use keyraft_core::{
 };
 use keyraft_model::{ClientScope, Organization, User};
 
-/// Whether a word asks for certain organizations by the name of that scope.
+/// Whether a scope value selects organizations with this scope's name.
 pub(super) fn is_word_of(scope: &ClientScope, word: &str) -> bool {
     word.strip_prefix(scope.name.as_str()).is_some_and(|rest| rest.starts_with(':')) && are_asked_by(scope)
 }
 
-/// What stands behind the colon of such a word: an alias, `*`, or nothing.
+/// Returns the part after the colon: an alias, `*` or `None`.
 pub(super) fn value(word: &str) -> Option<&str> {
     word.split_once(':').map(|(_, value)| value)
 }
 
-/// Whether what words ask for is there and of one kind: nobody can ask for all and for one.
+/// Whether the selected organizations exist, and `*` is not mixed with aliases.
 pub(super) fn are_known<'w>(realm: &RealmView, words: impl Iterator<Item = &'w str>) -> bool {
     if !organizations::are_on(realm) {
         return true;
@@ -38,7 +40,8 @@ pub(super) fn are_known<'w>(realm: &RealmView, words: impl Iterator<Item = &'w s
     })
 }
 
-/// The organizations that a user acts for by what words ask for, by name; without a word, the one that he is in.
+/// Returns the user's organizations that the scope values select, sorted by name. Without a selector, returns the
+/// user's only organization.
 pub(super) fn of_user<'a>(realm: &'a RealmView, user: &User, words: &[String]) -> Vec<&'a Organization> {
     let mut his = realm.organizations.of_user(user);
     his.retain(|one| one.enabled);

@@ -1,7 +1,7 @@
-//! What a client's scopes mean, worked out once: mappers compiled and sorted.
+//! Caches the compiled and sorted mappers of a client and a set of scopes.
 //!
-//! A droppable cache. Plans hang on the very realm and client views they were made from, so a change to
-//! either, which makes a new view, can never meet an old plan. They keep no view alive: those hold keys and secrets.
+//! A plan is tied to the exact realm and client views that it was built from. Any change creates a new view, so a stale
+//! plan is never used. The references are weak, because views hold keys and secrets.
 
 use std::collections::HashMap;
 use std::sync::{Arc, RwLock, Weak};
@@ -12,25 +12,25 @@ use keyraft_model::{Hashing, RealmId};
 use super::GrantedScopes;
 use crate::mappers::Mapper;
 
-/// At most so many plans of one realm are kept.
+/// The maximum number of cached plans per realm.
 const MAX_PLANS: usize = 4096;
 
 /// The mappers of one client with one set of scopes.
 #[derive(Debug)]
 pub struct Plan {
-    /// Of the scopes and the client itself, in the order in which they run.
+    /// The mappers of the scopes and the client, in execution order.
     pub mappers: Vec<Mapper>,
 }
 
 impl Plan {
-    /// Works it out.
+    /// Compiles the plan.
     pub fn new(client: &ClientView, scopes: &GrantedScopes<'_>) -> Self {
         let of_scopes = scopes.iter().flat_map(|scope| &scope.protocol_mappers);
         Self { mappers: Mapper::compile_all(of_scopes.chain(&client.client.protocol_mappers)) }
     }
 }
 
-/// The ids of a client and of the scopes that were granted to it, parted by NUL, which no stored text has.
+/// The ids of a client and its granted scopes, separated by NUL, which no stored string contains.
 type Key = String;
 
 /// Plans of all realms.

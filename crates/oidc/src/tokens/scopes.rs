@@ -1,4 +1,4 @@
-//! Which client scopes a request is granted.
+//! Determines the client scopes that a request is granted.
 
 use keyraft_core::{
     ClientView, RealmView, UserRecord, authz,
@@ -9,12 +9,12 @@ use keyraft_wire::oauth::scope::{self, OFFLINE_ACCESS, OPENID};
 
 use super::organizations;
 
-/// A scope parameter names something that the client may not ask for.
+/// The `scope` parameter has a value that the client may not request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Invalid scopes: {0}")]
 pub struct InvalidScope(pub String);
 
-/// Room for a scope's words, which seldom need more bytes.
+/// The initial capacity of a scope string, in bytes, which is rarely exceeded.
 const USUAL_LENGTH: usize = 128;
 
 /// The client scopes of one token, the client's default scopes first.
@@ -22,17 +22,16 @@ const USUAL_LENGTH: usize = 128;
 pub struct GrantedScopes<'a> {
     openid: bool,
     scopes: Vec<&'a ClientScope>,
-    /// Words that ask for certain organizations, instead of the scope's own name.
+    /// The scope values that select specific organizations, in place of the scope's own name.
     organizations: Vec<String>,
 }
 
 impl<'a> GrantedScopes<'a> {
-    /// The client's default scopes and, of its optional ones, those that `requested` names.
+    /// Returns the client's default scopes and the optional ones that `requested` names.
     ///
     /// # Errors
     ///
-    /// A word that is neither `openid` nor a scope of this client. The whole parameter is quoted, as
-    /// Keycloak does.
+    /// A value is neither `openid` nor a scope of this client. The error quotes the whole parameter, as in Keycloak.
     pub fn request(
         realm: &'a RealmView,
         client: &'a ClientView,
@@ -42,7 +41,7 @@ impl<'a> GrantedScopes<'a> {
             && !(scope::words(requested).all(|word| is_known(realm, client, word))
                 && organizations::are_known(realm, scope::words(requested)))
         {
-            // Control characters have no place in what the client is told (RFC 6749 section 5.2).
+            // An error description must not contain control characters (RFC 6749 section 5.2).
             return Err(InvalidScope(
                 requested.chars().filter(|character| !character.is_control()).collect(),
             ));
@@ -50,19 +49,19 @@ impl<'a> GrantedScopes<'a> {
         Ok(Self::of(realm, client, requested))
     }
 
-    /// The same without complaint: words that name nothing (any more) are left out.
+    /// Like [`Self::request`], but ignores unknown values.
     pub fn of(realm: &'a RealmView, client: &'a ClientView, requested: Option<&str>) -> Self {
         let requested = requested.unwrap_or_default();
         let client = &client.client;
         let words: Vec<&str> = scope::words(requested).filter(|word| !word.is_empty()).collect();
-        // Most requests name nothing that is optional.
+        // Most requests name no optional scope.
         let optional = if words.is_empty() { &[][..] } else { &client.optional_client_scopes[..] };
         let optional = realm.scopes_of(optional).filter(|scope| words.iter().any(|word| names(scope, word)));
         let mut scopes: Vec<&ClientScope> =
             Vec::with_capacity(client.default_client_scopes.len() + words.len());
         for scope in realm.scopes_of(&client.default_client_scopes).chain(optional) {
             let is_off = realm.organization_scopes.contains(&scope.id) && !are_on(realm);
-            // All are of one realm, which has each once.
+            // All scopes come from one realm view, so comparing pointers is enough.
             let is_known = scopes.iter().any(|known| std::ptr::eq(*known, scope));
             if is_openid_connect(scope) && !is_off && !is_known {
                 scopes.push(scope);
@@ -72,7 +71,8 @@ impl<'a> GrantedScopes<'a> {
         Self { openid: words.contains(&OPENID), scopes, organizations }
     }
 
-    /// Without those that name roles of which the user has none, and without organizations that he is not in.
+    /// Removes the scopes that require roles which the user lacks, and the organizations that the user is not a member
+    /// of.
     #[must_use]
     pub fn permitted(mut self, realm: &RealmView, user: &UserRecord) -> Self {
         self.scopes.retain(|scope| authz::may_have_scope(realm, user, scope));
@@ -83,19 +83,18 @@ impl<'a> GrantedScopes<'a> {
         self.at(his)
     }
 
-    /// Whether the user is (still) in every organization that is asked for.
+    /// Whether the user is still a member of every requested organization.
     pub fn organizations_hold(&self, realm: &RealmView, user: &UserRecord) -> bool {
         self.organizations.len() == self.clone().permitted(realm, user).organizations.len()
     }
 
-    /// The organizations that tokens of these scopes speak of, by name.
+    /// Returns the organizations that tokens with these scopes include, sorted by name.
     pub fn organizations<'r>(&self, realm: &'r RealmView, user: &UserRecord) -> Vec<&'r Organization> {
         let is_asked = self.scopes.iter().any(|scope| are_asked_by(scope));
         if is_asked { organizations::of_user(realm, &user.user, &self.organizations) } else { Vec::new() }
     }
 
-    /// Narrowed to what `requested` names among the optional scopes; default scopes stay, and so does what an offline
-    /// session is.
+    /// Narrows the optional scopes to those that `requested` names. Default scopes and `offline_access` stay.
     #[must_use]
     pub fn narrowed(mut self, client: &ClientView, requested: &str) -> Self {
         let default = &client.client.default_client_scopes;
@@ -122,8 +121,8 @@ impl<'a> GrantedScopes<'a> {
         kept
     }
 
-    /// With these words for certain organizations instead of its own. A scope that was asked for by such words alone goes with
-    /// the last of them.
+    /// Replaces the organization selectors. A scope that was requested only through selectors is removed with the last
+    /// of them.
     fn at(mut self, words: Vec<String>) -> Self {
         let before = std::mem::replace(&mut self.organizations, words);
         let is_left =
@@ -142,27 +141,27 @@ impl<'a> GrantedScopes<'a> {
         &self.scopes
     }
 
-    /// Their ids.
+    /// Returns the ids of the client scopes.
     pub fn ids(&self) -> Vec<ScopeId> {
         self.scopes.iter().map(|scope| scope.id.clone()).collect()
     }
 
-    /// Whether an ID token is asked for.
+    /// Whether an ID token is requested.
     pub const fn is_openid(&self) -> bool {
         self.openid
     }
 
-    /// Whether an offline session is asked for.
+    /// Whether an offline session is requested.
     pub fn is_offline(&self) -> bool {
         self.scopes.iter().any(|scope| scope.name == OFFLINE_ACCESS)
     }
 
-    /// What `scope` in access tokens and answers says.
+    /// Returns the `scope` of access tokens and token responses.
     pub fn visible(&self) -> String {
         self.join(ClientScope::is_in_token_scope)
     }
 
-    /// Everything granted, hidden scopes included: `scope` of refresh tokens.
+    /// Returns all granted scopes, including hidden ones: the `scope` of refresh tokens.
     pub fn all(&self) -> String {
         self.join(|_| true)
     }
@@ -195,17 +194,17 @@ fn is_known(realm: &RealmView, client: &ClientView, word: &str) -> bool {
             .any(|scope| is_openid_connect(scope) && names(scope, word))
 }
 
-/// Whether a word asks for a scope: by its name, or for certain organizations behind a colon.
+/// Whether a scope value requests this scope, by its name or as an organization selector.
 fn names(scope: &ClientScope, word: &str) -> bool {
     word == scope.name || organizations::is_word_of(scope, word)
 }
 
-/// Whether one of the words asks for certain organizations by the name of that scope.
+/// Whether any of the values is an organization selector of this scope.
 fn is_certain(scope: &ClientScope, words: &[String]) -> bool {
     words.iter().any(|word| organizations::is_word_of(scope, word))
 }
 
-/// The words that ask for certain organizations, each once.
+/// Returns the distinct organization selectors.
 fn certain(scopes: &[&ClientScope], requested: &str) -> Vec<String> {
     let mut certain: Vec<String> = Vec::new();
     let is_one =

@@ -1,4 +1,4 @@
-//! Which key signs: the algorithm that the client asks for, else the realm's, with the realm's active key.
+//! Selects the signing key: the realm's active key for the client's algorithm, or else for the realm's.
 
 use keyraft_core::{Error, RealmView};
 use keyraft_crypto::jose::{self, HeaderFields};
@@ -6,20 +6,20 @@ use keyraft_crypto::keys::{Algorithm, SigningKey};
 use keyraft_model::{Client, client_attribute};
 use serde::Serialize;
 
-/// What a signature is for.
+/// The kind of token to sign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Use {
     /// An access token.
     AccessToken,
     /// An ID token.
     IdToken,
-    /// A refresh token: always the realm's HMAC key, nobody else reads it.
+    /// A refresh token, which always uses the realm's HMAC key because only this server reads it.
     RefreshToken,
-    /// A signed userinfo answer.
+    /// A signed userinfo response.
     UserInfo,
     /// A logout token.
     LogoutToken,
-    /// A signed answer to an authorization request.
+    /// A signed authorization response.
     AuthorizationResponse,
 }
 
@@ -54,12 +54,12 @@ impl Use {
         named.or_else(|| realm.realm.default_signature_algorithm.parse().ok()).unwrap_or(Algorithm::RS256)
     }
 
-    /// The key that signs.
+    /// Returns the signing key.
     ///
     /// # Errors
     ///
-    /// [`Error::Internal`] when the realm has no active key for the algorithm. Another algorithm is never
-    /// taken instead: the client would refuse the token or, worse, check less than it was told to.
+    /// [`Error::Internal`] if the realm has no active key for the algorithm. There is no fallback to another algorithm:
+    /// the client would reject the token or, worse, verify it less strictly than configured.
     pub fn key<'r>(self, realm: &'r RealmView, client: &Client) -> Result<&'r SigningKey, Error> {
         let algorithm = self.algorithm(realm, client);
         realm.keys.active(algorithm).ok_or_else(|| {

@@ -1,4 +1,4 @@
-//! A user as a client may see him: scopes, mappers and roles, gathered before any token is made.
+//! Gathers a user's scopes, mappers and roles at a client before any token is built.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use keyraft_model::{ClientUuid, Organization, UnixMs};
 use super::{GrantedScopes, Plan, Plans, TokenContext};
 use crate::mappers::{Access, organizations};
 
-/// What tokens of one user at one client are made of.
+/// The data for the tokens of one user at one client.
 #[derive(Debug)]
 pub struct Subject<'a> {
     realm: &'a RealmView,
@@ -21,12 +21,12 @@ pub struct Subject<'a> {
     organization_access: Vec<(&'a Organization, Access<'a>)>,
 }
 
-/// Where it is gathered from.
+/// The dependencies for gathering a [`Subject`].
 #[derive(Clone, Copy, Debug)]
 pub struct Sources<'a> {
-    /// Operations on identities.
+    /// The operations on identities.
     pub core: &'a Core,
-    /// Compiled mappers.
+    /// The compiled mappers.
     pub plans: &'a Plans,
 }
 
@@ -39,18 +39,18 @@ pub struct Moment<'a> {
     pub base_url: &'a str,
     /// The session, if there is one.
     pub sid: Option<&'a str>,
-    /// Its notes.
+    /// The session's notes.
     pub session_notes: &'a Notes,
     /// The level of authentication at this client.
     pub acr: Option<&'a str>,
-    /// `nonce`, where these are the first tokens after its request.
+    /// The `nonce`, if these are the first tokens after its request.
     pub nonce: Option<&'a str>,
-    /// Now.
+    /// The current time.
     pub now: UnixMs,
 }
 
 impl<'a> Subject<'a> {
-    /// Gathers it.
+    /// Gathers the data.
     ///
     /// # Errors
     ///
@@ -90,7 +90,7 @@ impl<'a> Subject<'a> {
         &self.scopes
     }
 
-    /// What token builders read, at this moment.
+    /// Returns the input of token builders for one request.
     pub fn context<'s>(&'s self, moment: Moment<'s>) -> TokenContext<'s> {
         TokenContext {
             realm: self.realm,

@@ -1,10 +1,9 @@
-//! The one door for tokens that somebody presents.
+//! Verifies every token that is presented to this server.
 //!
-//! The *kind* that is expected fixes everything that makes a token good: key, algorithms, `typ` of header and
-//! claims, issuer and lifetime. Nothing of that is taken from the token. Whoever needs another kind asks
-//! for it by name; there is no "any token". A signature that was found good is remembered for a while, but for
-//! refresh tokens (by SHA-256 of the whole token, for the very realm view whose keys it was checked with); times
-//! are compared every time.
+//! The expected *kind* determines the key, algorithms, `typ` of header and claims, issuer and lifetime; none of these
+//! is taken from the token, and there is no "any token" kind. Verified signatures are cached, except for refresh
+//! tokens, by the token's SHA-256 and for the exact realm view whose keys verified them. Times are checked on every
+//! use.
 
 use std::sync::{Arc, Weak};
 
@@ -15,20 +14,20 @@ use keyraft_model::UnixMs;
 use quick_cache::sync::Cache;
 use serde_json::{Map, Value};
 
-/// What a token is presented as.
+/// The kind of token that is expected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Bearer token at a resource of this server (RFC 6750).
     Access,
-    /// Access token that is bound to a key (RFC 9449): good only beside a proof, and never as a bearer token.
+    /// A `DPoP`-bound access token (RFC 9449), valid only with a proof and never as a bearer token.
     BoundAccess,
     /// ID token.
     Id,
-    /// ID token as a hint: who was signed in, however long ago (OpenID Connect RP-Initiated Logout 1.0).
+    /// An ID token as a hint, even if it has expired (OpenID Connect RP-Initiated Logout 1.0).
     IdHint,
     /// Refresh token, online or offline.
     Refresh,
-    /// Refresh token of a session that is to end, expired or not.
+    /// A refresh token that identifies a session to end, even if it has expired.
     RefreshHint,
 }
 
@@ -64,35 +63,35 @@ impl Kind {
     }
 }
 
-/// Why a token is not what it is presented as.
+/// The reason why a token is not of the expected kind.
 #[derive(Debug, thiserror::Error)]
 pub enum Invalid {
-    /// No token, or no signature of this realm's.
+    /// The token is malformed or not signed by this realm.
     #[error("signature")]
     Signature(#[source] keyraft_crypto::Error),
-    /// Signed by this realm, but for something else.
-    #[error("typ is not one of the expected kind")]
+    /// The token is signed by this realm but has another type.
+    #[error("typ does not match the expected kind of token")]
     Type,
-    /// Another issuer.
-    #[error("issuer is another")]
+    /// The token has another issuer.
+    #[error("issuer does not match")]
     Issuer,
-    /// Past its end, or before its beginning.
+    /// The token has expired or is not valid yet.
     #[error("not active")]
     NotActive,
 }
 
-/// A token whose signature and kind were found good.
+/// A token whose signature and kind are verified.
 #[derive(Debug)]
 pub struct Token {
     /// Its claims.
     pub claims: Map<String, Value>,
 }
 
-/// Signatures that were found good. Droppable.
+/// A cache of verified signatures.
 #[derive(Debug)]
 pub struct Signatures(Cache<[u8; 32], (Weak<RealmView>, Arc<Token>)>);
 
-/// Bounded, so that a flood of tokens costs time but no memory.
+/// The cache's capacity, so that a flood of tokens costs time but no memory.
 const MAX_SIGNATURES: usize = 4096;
 
 impl Default for Signatures {
@@ -126,12 +125,12 @@ impl Signatures {
     }
 
     fn signed(&self, kind: Kind, realm: &Arc<RealmView>, token: &str) -> Result<Arc<Token>, Invalid> {
-        // A refresh token is presented once and replaced: to remember it would cost as much as to check it, and push out
-        // what is presented again and again.
+        // A refresh token is presented once and replaced. Caching it would cost as much as verifying it, and would
+        // evict tokens that are reused.
         if matches!(kind, Kind::Refresh | Kind::RefreshHint) {
             return check(kind, realm, token).map(Arc::new);
         }
-        // Kinds have verdicts of their own: what is good as one is not therefore good as another.
+        // The key includes the kind, because a token that is valid as one kind need not be valid as another.
         let key = digest::sha256(&[&[kind as u8], token.as_bytes()].concat());
         if let Some((known, token)) = self.0.get(&key)
             && Weak::ptr_eq(&known, &Arc::downgrade(realm))
@@ -157,17 +156,17 @@ fn check(kind: Kind, realm: &RealmView, token: &str) -> Result<Token, Invalid> {
 }
 
 impl Token {
-    /// A claim that is text.
+    /// Returns a string claim.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.claims.get(name)?.as_str()
     }
 
-    /// A claim that is a whole number.
+    /// Returns an integer claim.
     pub fn number(&self, name: &str) -> Option<i64> {
         jose::numeric_date(self.claims.get(name)?)
     }
 
-    /// A claim that is one text or a list of them.
+    /// Returns a claim that is a string or a list of strings.
     pub fn texts(&self, name: &str) -> Vec<&str> {
         match self.claims.get(name) {
             Some(Value::String(one)) => vec![one],
@@ -181,18 +180,18 @@ impl Token {
         self.claims.get("cnf")?.get("jkt")?.as_str()
     }
 
-    /// When it was issued; a token that does not say was issued before everything.
+    /// Returns `iat`. A token without one counts as older than everything.
     pub fn issued(&self) -> i64 {
         self.number("iat").unwrap_or(i64::MIN)
     }
 
-    /// Whether it is an offline one.
+    /// Whether it is an offline token.
     pub fn is_offline(&self) -> bool {
         self.text("typ") == Some("Offline")
             || self.text("jti").is_some_and(|jti| jti.starts_with("of") || jti.starts_with("ft"))
     }
 
-    /// Whether it lives in a session in which its client has no part: one that was exchanged for another's.
+    /// Whether it came from an exchange, and its client has no client session.
     pub fn is_guest(&self) -> bool {
         self.text("jti").is_some_and(|jti| jti.starts_with("nt") || jti.starts_with("ft"))
     }
@@ -202,12 +201,12 @@ impl Token {
         self.text("jti").and_then(|jti| jti.get(2..4)) == Some("lt")
     }
 
-    /// Whether it was exchanged for another one.
+    /// Whether it was issued by a token exchange.
     pub fn is_exchanged(&self) -> bool {
         self.text("jti").and_then(|jti| jti.get(4..7)) == Some("te:")
     }
 
-    /// Only refresh tokens of offline sessions have no end.
+    /// Whether the token is valid at this time. Only offline refresh tokens may lack `exp`.
     fn is_active(&self, now: UnixMs) -> bool {
         let has_begun = self.number("nbf").is_none_or(|nbf| nbf <= now.secs());
         let lives = match self.claims.get("exp") {

@@ -34,7 +34,7 @@ pub(super) struct Parameters {
 }
 
 impl Parameters {
-    /// The query string in libpq's syntax, with the mode that all hosts share and their `hostaddr` list.
+    /// Returns the query string in libpq's syntax, with the mode that all hosts share and their `hostaddr` list.
     pub(super) fn query(&self, ssl_mode: Option<SslMode>, addresses: Option<&str>) -> String {
         let search_path = self.search_path.as_ref().map(|path| search_path::option("search_path", path));
         let options = format!("{} {}", self.options, search_path.unwrap_or_default());
@@ -72,7 +72,7 @@ pub(super) struct Given {
     jdbc_ssl: Option<SslMode>,
     has_non_validating_factory: bool,
     omits_certificate: bool,
-    /// The parameter that asks for a server other than the primary.
+    /// The parameter that selects a server other than the primary.
     standby: Option<String>,
 }
 

@@ -1,11 +1,11 @@
 //! Reads and writes `search_path` within the `options` startup parameter, by PostgreSQL's quoting rules.
 
-/// The option that sets a server setting, escaped for `options`.
+/// Returns the option that sets a server setting, escaped for `options`.
 pub(super) fn option(name: &str, value: &str) -> String {
     escape(&format!("-c{name}={value}"))
 }
 
-/// The `search_path` for the schema setting. Text that is not a valid list of identifiers is one literal name.
+/// Returns the `search_path` for the schema setting. Text that is not a valid list of identifiers is one literal name.
 pub(super) fn of_setting(text: &str) -> String {
     let exact = format!("\"{}\"", text.replace('"', "\"\""));
     match schemas(text).as_deref() {
@@ -66,7 +66,7 @@ fn escape(word: &str) -> String {
     escaped
 }
 
-/// The names in a `search_path`: quoted ones verbatim, others in lower case. `None` if it is malformed.
+/// Returns the names in a `search_path`: quoted ones verbatim, others in lower case. `None` if it is malformed.
 fn schemas(path: &str) -> Option<Vec<String>> {
     let (mut names, mut rest) = (Vec::new(), path.trim_ascii_start());
     loop {

@@ -21,7 +21,7 @@ fn password(options: &PgConnectOptions) -> String {
     url::decode(options.to_url_lossy().password().unwrap_or_default(), false).unwrap()
 }
 
-/// Each host as `name port mode`, after checking that writing the URL and parsing it again changes nothing.
+/// Returns each host as `name port mode`, after checking that the URL survives a round trip unchanged.
 fn hosts(url: &str) -> Vec<String> {
     let describe = |url: &str| -> Vec<String> {
         let each = address(url).hosts.into_iter().map(|host| {

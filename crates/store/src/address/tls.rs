@@ -50,7 +50,7 @@ impl SslMode {
     }
 }
 
-/// The warning for TLS parameters that verify less than they seem to.
+/// Returns the warning for TLS parameters that verify less than they seem to.
 pub(super) fn warning(parameters: &Parameters) -> Option<String> {
     let text = match (parameters.ssl_mode?, named_ca(parameters)) {
         (SslMode::VerifyCa, None) => {
@@ -64,7 +64,7 @@ pub(super) fn warning(parameters: &Parameters) -> Option<String> {
     Some(text.to_owned())
 }
 
-/// Certificates or a key, as the driver takes them.
+/// Certificates or a key, in the form that the driver accepts.
 enum Pem {
     /// A PEM file, which the driver reads itself.
     File(String),
@@ -153,7 +153,7 @@ fn is_missing(file: &str) -> bool {
     file != SYSTEM && !is_inline(file) && matches!(Path::new(file).try_exists(), Ok(false))
 }
 
-/// Mozilla's CAs, those of the operating system or `SSL_CERT_FILE`, and `extra`.
+/// Returns Mozilla's CAs, those of the operating system or `SSL_CERT_FILE`, and `extra`.
 fn default_roots(extra: Option<&str>) -> Pem {
     let system = rustls_native_certs::load_native_certs().certs;
     let only_system = system.iter().filter(|root| !webpki_root_certs::TLS_SERVER_ROOT_CERTS.contains(root));

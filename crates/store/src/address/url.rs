@@ -96,7 +96,7 @@ impl PostgresUrl {
         })
     }
 
-    /// The parameters that have no effect or a surprising one, each as a sentence without values.
+    /// Returns a warning for each parameter that has no effect or a surprising one. Warnings contain no values.
     pub fn warnings(&self) -> Vec<String> {
         self.warnings.iter().cloned().chain(super::tls::warning(&self.parameters)).collect()
     }
@@ -151,14 +151,14 @@ impl PostgresUrl {
 
     /// Chooses between `verify-full` and `prefer`, unless the URL has `sslmode` or `ssl=true`.
     pub fn set_default_verification(&mut self, is_verified: bool) {
-        // `ssl=false` is pgJDBC's default, and must not switch off the verification that a setting asks for.
+        // `ssl=false` is pgJDBC's default, and must not switch off the verification that a setting requires.
         if is_verified || self.parameters.ssl != Some(true) {
             let mode = if is_verified { SslMode::VerifyFull } else { SslMode::Prefer };
             self.parameters.ssl_mode.get_or_insert(mode);
         }
     }
 
-    /// The hosts whose certificates are verified only because no parameter says otherwise.
+    /// Returns the hosts whose certificates are verified only because no parameter says otherwise.
     pub fn hosts_verified_by_default(&self) -> Vec<&str> {
         let Parameters { ssl_mode, ssl, root_certificate, .. } = &self.parameters;
         let is_default = ssl_mode.is_none() && ssl.is_none() && root_certificate.is_none();
@@ -169,7 +169,7 @@ impl PostgresUrl {
             .collect()
     }
 
-    /// The TLS mode for one host.
+    /// Returns the TLS mode for one host.
     pub(super) fn ssl_mode_of(&self, host: &Host) -> SslMode {
         let Parameters { ssl_mode, ssl, root_certificate, .. } = &self.parameters;
         match (ssl_mode, ssl) {
@@ -184,7 +184,7 @@ impl PostgresUrl {
         }
     }
 
-    /// The URL in libpq's syntax, **with its password**. It has `sslmode` if that is the same for all hosts.
+    /// Returns the URL in libpq's syntax, **with its password**. It has `sslmode` if that is the same for all hosts.
     pub fn expose(&self) -> String {
         let user = self.user.as_deref().map(encode).unwrap_or_default();
         let credentials = match &self.password {
@@ -294,7 +294,7 @@ fn encode(text: &str) -> String {
     utf8_percent_encode(text, ENCODED).to_string()
 }
 
-/// The query string, with its `?`, of the parameters that have a value.
+/// Returns the query string, with its `?`, of the parameters that have a value.
 pub(super) fn encode_query<const N: usize>(pairs: [(&str, Option<&str>); N]) -> String {
     let pairs = pairs.iter().filter_map(|(name, value)| Some(format!("{name}={}", encode((*value)?))));
     let query = pairs.collect::<Vec<_>>().join("&");

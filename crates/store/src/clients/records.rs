@@ -34,7 +34,7 @@ statements! {
             JOIN usr u ON u.realm_id = $1 AND u.service_client_id = c.id AND u.service_client_id <> ''";
 }
 
-/// The number of ids that [`find_many`] asks for in one statement.
+/// The number of ids that [`find_many`] queries in one statement.
 pub const MANY: usize = 64;
 /// The number of clients in a [`Page`].
 const PAGE_SIZE: u8 = 100;
@@ -59,7 +59,7 @@ pub struct Page {
     pub next: Option<ClientUuid>,
 }
 
-/// The client of that id.
+/// Finds a client by id.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -72,7 +72,7 @@ pub async fn find(
     assemble(on, realm, FIND, &rows)?.clients.pop().transpose()
 }
 
-/// The client of that `client_id`; case counts.
+/// Finds a client by its case-sensitive `client_id`.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -85,7 +85,7 @@ pub async fn find_by_client_id(
     assemble(on, realm, FIND_BY_CLIENT_ID, &rows)?.clients.pop().transpose()
 }
 
-/// The clients of those ids that exist, in no order.
+/// Returns the clients with these ids that exist, in no particular order.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -105,7 +105,7 @@ pub async fn find_many(
     Ok(found)
 }
 
-/// Up to 100 clients whose ids follow `after`. The empty id precedes all.
+/// Returns up to 100 clients whose ids follow `after`. The empty id precedes all.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

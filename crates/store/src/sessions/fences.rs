@@ -1,4 +1,4 @@
-//! Fences: what ended many sessions at once, for rows that memory no longer holds.
+//! Stores fences. A fence ends many sessions at once, including those that are no longer in memory.
 
 use keyraft_model::{RealmId, UnixMs, UserId};
 
@@ -25,9 +25,9 @@ pub(super) async fn put(tx: &Tx, fence: &FenceRow) -> Result<(), Error> {
     Ok(())
 }
 
-/// Fences that a user's sessions may stand behind: of his realm, of clients, and his own.
+/// Returns the fences that may apply to a user's sessions: those of the realm, of its clients and of the user.
 ///
-/// Read them after the rows that they are applied to: a fence that ended a row before it was read is found then.
+/// Read them after the session rows, so that any fence that ended a session before it was read is found.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

@@ -1,4 +1,4 @@
-//! Writing a batch: rows of higher versions only, and the position with them, in one transaction.
+//! Writes a batch of rows and the log position in one transaction. A row is replaced only by a higher version.
 
 use std::sync::LazyLock;
 
@@ -28,44 +28,44 @@ statements! {
                      OR (flush_position.epoch = excluded.epoch AND flush_position.idx < excluded.idx)";
 }
 
-/// The one position there is.
+/// The key of the only position row.
 pub(super) const POSITION: &str = "sessions";
-/// Rows of one statement; a batch is cut into such pieces, then into small ones and single rows.
+/// The number of rows per statement. A batch is split into chunks of this size, then into small chunks and single rows.
 const ROWS: usize = 25;
-/// Rows of a small piece: a server that few sign in to at a time writes no more at once.
+/// The number of rows in a small chunk, which covers a whole batch on a server with few concurrent logins.
 const FEW: usize = 5;
 const COLUMNS: usize = 11;
 
-/// What one flush writes.
+/// The rows that one flush writes.
 #[derive(Clone, Debug, Default)]
 pub struct Batch {
-    /// Fences, which are written first: whoever reads a row afterwards finds what ended it.
+    /// Fences. They are written first, so that a reader of a session row finds the fence that ended it.
     pub fences: Vec<FenceRow>,
-    /// Sessions and ends of sessions; each handle and kind at most once.
+    /// Live and ended sessions, at most one per `sid` and kind.
     pub sessions: Vec<SessionRow>,
     /// The sign-ins that began or renewed the live ones among `sessions`.
     pub sign_ins: Vec<SignIn>,
-    /// Logout notices.
+    /// Logout notifications.
     pub deliveries: Vec<DeliveryRow>,
-    /// Up to where the log is flushed with this batch, as far as its writer knows.
+    /// The log position that this batch flushes up to, as known to its writer.
     pub position: Version,
-    /// The position that the log knows to be flushed: a database that is behind it has lost rows.
+    /// The position that the log has recorded as flushed. A database that is behind it has lost rows.
     pub flushed: Version,
 }
 
-/// How a flush went.
+/// The outcome of a flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flushed {
-    /// Every row that was not there in a later version is there in this one.
+    /// Every row was written, unless a later version was already stored.
     Done,
-    /// Nothing was written: the database stands behind what was flushed before, so an older copy was put back.
+    /// Nothing was written: the database is behind the last flush, so an older backup was restored.
     Behind(Version),
 }
 
 /// Writes a batch in one transaction.
 ///
 /// # Errors
-/// [`Error::Unavailable`]; [`Error::OutcomeUnknown`]: it may be repeated.
+/// [`Error::Unavailable`]; [`Error::OutcomeUnknown`], after which it is safe to retry.
 pub async fn flush(db: &Db, batch: &Batch) -> Result<Flushed, Error> {
     db.write(async |tx| {
         let found = super::position(&tx).await?.unwrap_or_default();
@@ -109,8 +109,8 @@ async fn put_sessions(tx: &Tx, rows: &[SessionRow]) -> Result<(), Error> {
     Ok(())
 }
 
-/// A bug that tests put in on purpose and must find: the end of a session deletes its row. Only builds with debug
-/// assertions have it.
+/// Whether the injected bug `end-deletes-row` is on: ending a session deletes its row. It exists only in builds with
+/// debug assertions.
 #[cfg(debug_assertions)]
 fn is_an_end_a_delete() -> bool {
     std::env::var("KEYRAFT_TEST_PLANT").is_ok_and(|plant| plant == "end-deletes-row")
@@ -148,7 +148,7 @@ fn session_args(row: &SessionRow) -> Vec<Arg> {
     ]
 }
 
-/// Notes which clients sessions may be found by. What is there stays: the doc has the last word.
+/// Indexes sessions by client. Existing rows are kept, because the session's document is authoritative.
 async fn put_clients(tx: &Tx, sessions: &[SessionRow]) -> Result<(), Error> {
     let mut rows = Vec::new();
     for session in sessions {
@@ -158,7 +158,7 @@ async fn put_clients(tx: &Tx, sessions: &[SessionRow]) -> Result<(), Error> {
     }
     for rows in rows.chunks(ROWS) {
         let mut rows = rows.to_vec();
-        // One text serves every number of rows: the last is repeated, which is no conflict.
+        // Pad with the last row, which does not conflict, so that one statement serves every row count.
         while let Some(last) = rows.last().filter(|_| rows.len() < ROWS).cloned() {
             rows.push(last);
         }
@@ -174,19 +174,19 @@ async fn put_delivery(tx: &Tx, row: &DeliveryRow) -> Result<(), Error> {
     Ok(())
 }
 
-/// [`PUT_SESSION`] for [`ROWS`] rows at once.
+/// Returns [`PUT_SESSION`] for [`ROWS`] rows.
 pub(super) fn upsert_many() -> Sql {
     static TEXT: LazyLock<String> = LazyLock::new(|| repeated(PUT_SESSION.text, COLUMNS, ROWS));
     Sql::new("keyraft_store::sessions::flush::PUT_SESSIONS", &TEXT)
 }
 
-/// [`PUT_SESSION`] for [`FEW`] rows at once.
+/// Returns [`PUT_SESSION`] for [`FEW`] rows.
 pub(super) fn upsert_few() -> Sql {
     static TEXT: LazyLock<String> = LazyLock::new(|| repeated(PUT_SESSION.text, COLUMNS, FEW));
     Sql::new("keyraft_store::sessions::flush::PUT_FEW_SESSIONS", &TEXT)
 }
 
-/// Rows of clients, [`ROWS`] at once.
+/// Returns the insert of [`ROWS`] client index rows.
 pub(super) fn insert_clients() -> Sql {
     const ONE: &str = "INSERT INTO user_session_client (realm_id, client_id, offline, sid) \
                        VALUES ($1, $2, $3, $4) ON CONFLICT (realm_id, client_id, offline, sid) DO NOTHING";
@@ -194,7 +194,7 @@ pub(super) fn insert_clients() -> Sql {
     Sql::new("keyraft_store::sessions::flush::PUT_CLIENTS", &TEXT)
 }
 
-/// An INSERT of one row of `columns` parameters as one of `rows` rows.
+/// Expands a single-row INSERT with `columns` parameters to `rows` rows.
 pub(super) fn repeated(text: &str, columns: usize, rows: usize) -> String {
     let row = |row: usize| {
         let names = (1..=columns).map(|column| format!("${}", row * columns + column));

@@ -1,4 +1,4 @@
-//! Reading rows: one session, those of a user, and pages of a realm's or a client's.
+//! Reads session rows: one session, a user's sessions, and pages of a realm's or a client's.
 
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
@@ -30,16 +30,16 @@ statements! {
                 ORDER BY sid, offline LIMIT $4";
 }
 
-/// Where a page begins and how long it may be.
+/// The start and size of a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
-    /// User and handle of the last row that was seen; empty before the first. A client's pages go by handle alone.
+    /// The user and `sid` of the last row seen; empty for the first page. A client's pages use only the `sid`.
     pub after: (String, String),
-    /// Rows at most.
+    /// The maximum number of rows.
     pub limit: i64,
 }
 
-/// The row of a session, ended ones included.
+/// Finds the row of a session, including an ended one.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -48,7 +48,7 @@ pub async fn find(on: &impl Source, sid: &str, offline: bool) -> Result<Option<S
     row.map(|row| from_row(FIND, &row)).transpose()
 }
 
-/// Sessions of a user that had not ended or run out at `now`, by handle, behind `after`; at most `limit`.
+/// Returns up to `limit` of a user's sessions that are live at `now`, ordered by `sid` and starting after `after`.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -64,7 +64,7 @@ pub async fn list_of_user(
     from_rows(LIST_OF_USER, &rows)
 }
 
-/// A page of the sessions of a realm that had not ended or run out at `now`, by user and handle.
+/// Returns a page of a realm's sessions that are live at `now`, ordered by user and `sid`.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -80,7 +80,7 @@ pub async fn list_of_realm(
     from_rows(LIST_OF_REALM, &rows)
 }
 
-/// A page of the sessions that a client may have a part in, by handle; their docs say whether it has.
+/// Returns a page of the sessions that may include a client, ordered by `sid`. Their documents say whether they do.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -97,7 +97,7 @@ pub async fn list_of_client(
     from_rows(LIST_OF_CLIENT, &rows)
 }
 
-/// Logout notices that are not settled, by id, behind `after`.
+/// Returns the pending logout notifications after `after`, ordered by id.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -114,7 +114,7 @@ pub async fn list_deliveries(on: &impl Source, after: &str, limit: i64) -> Resul
     rows.iter().map(delivery).collect()
 }
 
-/// How far the log has been flushed; `None`: nothing ever was.
+/// Returns the position up to which the log has been flushed; `None` before the first flush.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -122,8 +122,8 @@ pub async fn position(on: &impl Source) -> Result<Option<Version>, Error> {
     flush::find_position(on).await
 }
 
-/// Handles, kinds and versions of sessions alive at `now`, in order, behind `after`: what a comparison with memory
-/// goes over.
+/// Returns the `sid`, kind and version of the sessions that are live at `now`, in order after `after`, for comparison
+/// with memory.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

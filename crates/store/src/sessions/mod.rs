@@ -1,8 +1,9 @@
-//! Rows of what the cluster keeps in memory: sessions, the fences over them, logout notices, and how far they go.
+//! Stores a copy of the cluster's in-memory state: sessions, their fences, logout notifications and the flushed log
+//! position.
 //!
-//! Memory is the truth; a row serves what memory does not hold (any more). Every row carries the version of the log
-//! at which its object changed last, and a write of a lower version changes nothing: so a flush may be repeated, come
-//! late, or come from a leader that is none any more. An end is a row too; rows go by time alone ([`reap`]).
+//! Memory is authoritative; a row serves only what memory does not hold. Every row has the log version at which its
+//! object last changed, and a write with a lower version has no effect. A flush may therefore be repeated, arrive late,
+//! or come from a deposed leader. An ended session is a row too; rows are deleted only when they expire ([`reap`]).
 
 mod fences;
 mod flush;
@@ -21,71 +22,71 @@ pub use self::{
 };
 use crate::{Error, Sql, source::Row};
 
-/// A place in the log, over all its epochs: what is later replaces what is earlier.
+/// A position in the log across all its epochs. A later version replaces an earlier one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
-    /// Rises when a new group forms over an old database.
+    /// The epoch, which increases when a new cluster forms on an existing database.
     pub epoch: i64,
-    /// Place in the log of that epoch.
+    /// The index in that epoch's log.
     pub index: i64,
 }
 
 /// A session as a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionRow {
-    /// Its handle.
+    /// The session id.
     pub sid: String,
-    /// Which of the two sessions of that handle.
+    /// Whether this is the offline session with that id, rather than the online one.
     pub offline: bool,
     /// Its realm.
     pub realm: RealmId,
-    /// Who is signed in.
+    /// The signed-in user.
     pub user: UserId,
-    /// When it began.
+    /// The start time.
     pub started: UnixMs,
-    /// When it ends unless it is used; of an ended one, when its row may go.
+    /// The expiry time unless it is used again. For an ended session, the time at which its row may be deleted.
     pub expires: UnixMs,
-    /// Everything about it, as its writer encodes it; `None`: it has ended.
+    /// The session as its writer encodes it; `None` if it has ended.
     pub doc: Option<String>,
-    /// Clients that have a part in it; only written, never read back.
+    /// The clients that have a client session in it. Written for the index, and never read back.
     pub clients: Vec<ClientUuid>,
-    /// The log's place at which it changed last.
+    /// The log position of its last change.
     pub version: Version,
 }
 
-/// What ended all sessions of a scope that began at or before a moment.
+/// A fence, which ends all sessions in a scope that started at or before a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FenceRow {
     /// The realm.
     pub realm: RealmId,
-    /// Only of this user.
+    /// The user that it is limited to, if any.
     pub user: Option<UserId>,
-    /// Only this client's parts.
+    /// The client whose client sessions it is limited to, if any.
     pub client: Option<ClientUuid>,
-    /// Offline or online sessions.
+    /// Whether it applies to offline sessions, rather than online ones.
     pub offline: bool,
-    /// What began at or before then has ended.
+    /// Sessions that started at or before this time have ended.
     pub at: UnixMs,
-    /// The log's place at which it was set.
+    /// The log position at which it was set.
     pub version: Version,
 }
 
-/// A logout notice as a row.
+/// A logout notification as a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliveryRow {
     /// Its id.
     pub id: String,
-    /// When its row may go.
+    /// The time at which its row may be deleted.
     pub expires: UnixMs,
-    /// Everything about it, as its writer encodes it; `None`: it is settled.
+    /// The notification as its writer encodes it; `None` once it is settled.
     pub doc: Option<String>,
-    /// The log's place at which it changed last.
+    /// The log position of its last change.
     pub version: Version,
 }
 
 pub(crate) const ALL: [&[Sql]; 4] = [fences::ALL, flush::ALL, load::ALL, reap::ALL];
 
-/// Statements of many rows, whose texts are put together at run time.
+/// Returns the multi-row statements, whose text is built at run time.
 pub(crate) fn composed() -> [Sql; 5] {
     [
         flush::upsert_many(),
@@ -96,12 +97,12 @@ pub(crate) fn composed() -> [Sql; 5] {
     ]
 }
 
-/// Spread over this many ranges, so that sessions of one moment do not all land in one place.
+/// The number of key ranges that sessions are spread over, to avoid a write hotspot.
 const BUCKETS: i64 = 16;
 
-/// The range of a handle.
+/// Returns the bucket of a session id.
 fn bucket(sid: &str) -> i64 {
-    // The last characters are random; the first say whose it is.
+    // The last characters are random; the first ones identify the owner.
     i64::from(sid.bytes().next_back().unwrap_or_default()) % BUCKETS
 }
 

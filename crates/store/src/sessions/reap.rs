@@ -1,4 +1,4 @@
-//! Deleting what nobody can need any more, by comparison: what moved on since it was found stays.
+//! Deletes expired rows. Each delete is conditional, so that a row that was updated since it was found is kept.
 
 use keyraft_model::{DurationMs, UnixMs};
 
@@ -28,29 +28,29 @@ statements! {
                       WHERE realm_id = $1 AND offline = $4 AND user_id = $2 AND started_ms <= $5)";
 }
 
-/// Deletes the row of a session, as [`super::flush`] never does unless a test has that bug put in.
+/// Deletes the row of a session. [`super::flush`] does this only with the injected bug.
 #[cfg(debug_assertions)]
 pub(super) async fn delete(tx: &crate::Tx, sid: &str, offline: bool, expires: UnixMs) -> Result<(), Error> {
     tx.exec(DELETE, args![sid, offline, expires.0]).await.map(drop)
 }
 
-/// A row whose time is over stays for this much longer: clocks differ, and a flush that prolongs it may be under way.
+/// The time for which an expired row is kept: clocks differ, and a flush that extends it may be in progress.
 const GRACE: DurationMs = DurationMs(60_000);
-/// A fence stays at least that long: a session that it ended may not have become a row yet.
+/// The minimum lifetime of a fence, because a session that it ended may not have been flushed yet.
 const FENCE_STAYS: DurationMs = DurationMs(24 * 3_600_000);
 
-/// What was deleted.
+/// The numbers of deleted rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reaped {
-    /// Sessions and ends of sessions.
+    /// Live and ended sessions.
     pub sessions: u64,
-    /// Logout notices.
+    /// Logout notifications.
     pub deliveries: u64,
-    /// Fences with nothing behind them.
+    /// Fences that no longer apply to any row.
     pub fences: u64,
 }
 
-/// Deletes rows whose time was over at `now`, with 60 s of grace, at most `limit` of each kind and bucket.
+/// Deletes rows that expired at least 60 s before `now`, at most `limit` of each kind and bucket.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -72,7 +72,7 @@ pub async fn reap(db: &Db, now: UnixMs, limit: i64) -> Result<Reaped, Error> {
     Ok(reaped)
 }
 
-/// Deletes fences set before `before` that no row stands behind.
+/// Deletes fences that were set before `before` and apply to no row.
 async fn reap_fences(db: &Db, before: UnixMs, limit: i64) -> Result<u64, Error> {
     let mut deleted = 0;
     let mut after = (String::new(), String::new(), String::new(), false);

@@ -43,7 +43,7 @@ pub struct SignIn {
     pub at: UnixMs,
 }
 
-/// The last sign-in of those of `users` who have signed in.
+/// Returns the last sign-in of those of `users` who have signed in.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -87,7 +87,7 @@ pub(super) async fn put(tx: &Tx, batch: &Batch) -> Result<(), Error> {
     Ok(())
 }
 
-/// The starts of the sessions that ended before their first flush, and so never came as a [`SignIn`].
+/// Returns the start times of sessions that ended before their first flush, and so never arrived as a [`SignIn`].
 async fn of_brief_sessions(tx: &Tx, batch: &Batch) -> Result<Vec<SignIn>, Error> {
     let ended: Vec<_> = batch.sessions.iter().filter(|row| row.doc.is_none()).collect();
     let mut stored = HashSet::new();
@@ -102,23 +102,23 @@ async fn of_brief_sessions(tx: &Tx, batch: &Batch) -> Result<Vec<SignIn>, Error>
         .collect())
 }
 
-/// The row's name. The sweep of a deleted realm relies on this form.
+/// Returns the row's name. The sweep of a deleted realm relies on this form.
 fn name(realm: &RealmId, user: &UserId) -> String {
     format!("sign-in/{realm}/{user}")
 }
 
-/// Exactly [`ROWS`] arguments, filled up with a key that no row has.
+/// Returns exactly [`ROWS`] arguments, padded with a key that no row has.
 fn padded<'a>(keys: impl Iterator<Item = &'a str>) -> Vec<Arg> {
     keys.chain(std::iter::repeat("")).take(ROWS).map(Arg::from).collect()
 }
 
-/// [`PUT`] for [`ROWS`] rows at once.
+/// Returns [`PUT`] for [`ROWS`] rows.
 pub(super) fn put_many() -> Sql {
     static TEXT: LazyLock<String> = LazyLock::new(|| repeated(PUT.text, COLUMNS, ROWS));
     Sql::new("keyraft_store::sessions::sign_ins::PUT_FOR_SESSIONS", &TEXT)
 }
 
-/// [`PUT`] for [`FEW`] rows at once.
+/// Returns [`PUT`] for [`FEW`] rows.
 pub(super) fn put_few() -> Sql {
     static TEXT: LazyLock<String> = LazyLock::new(|| repeated(PUT.text, COLUMNS, FEW));
     Sql::new("keyraft_store::sessions::sign_ins::PUT_FOR_FEW_SESSIONS", &TEXT)

@@ -10,7 +10,7 @@ use crate::{
     sql::{Sql, statements},
 };
 
-/// The number of users that one statement asks about.
+/// The number of users that one statement queries.
 const ASKED: usize = 64;
 
 macro_rules! of_users {
@@ -45,7 +45,7 @@ pub struct Holdings {
     pub consents: Vec<Consent>,
 }
 
-/// The holdings of each user, in the order of `users`.
+/// Returns the holdings of each user, in the order of `users`.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
@@ -61,7 +61,7 @@ pub async fn all(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Ve
         .collect())
 }
 
-/// The groups of each user, in the order of `users`.
+/// Returns the groups of each user, in the order of `users`.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -69,7 +69,7 @@ pub async fn groups(on: &impl Source, realm: &RealmId, users: &[User]) -> Result
     by_user(on, (GROUPS, 1), realm, users, |_, row| row.id(GROUPS, 0)).await
 }
 
-/// Runs a statement whose column `owner` is the user's id, and sorts its rows out by user.
+/// Runs a statement whose column `owner` is the user's id, and groups its rows by user.
 async fn by_user<T>(
     on: &impl Source,
     (sql, owner): (Sql, usize),

@@ -1,4 +1,4 @@
-//! Rows of users' links with accounts elsewhere, made of what their docs say.
+//! Indexes users' federated identities in rows that are derived from their documents.
 
 use keyraft_model::{RealmId, User, UserId};
 
@@ -13,7 +13,7 @@ statements! {
     LINKED_ANYWHERE = "SELECT usr_id FROM usr_link WHERE realm_id = $1 AND subject = $2 ORDER BY usr_id LIMIT $3";
 }
 
-/// Writes the links that a user's doc names in place of those that have rows.
+/// Replaces a user's index rows with the federated identities in their document.
 pub(super) async fn replace(tx: &Tx, realm: &RealmId, user: &User, is_new: bool) -> Result<(), Error> {
     if !is_new {
         tx.exec(DELETE, args![realm.as_str(), user.id.as_str()]).await?;
@@ -28,7 +28,8 @@ pub(super) async fn replace(tx: &Tx, realm: &RealmId, user: &User, is_new: bool)
     Ok(())
 }
 
-/// Users who are linked with a provider (empty: any), as who is `subject` there (empty: anybody), at most `max`.
+/// Returns up to `max` users with a federated identity at the provider `alias` and with the id `subject` there. An
+/// empty value matches any.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

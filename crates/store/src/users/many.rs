@@ -1,4 +1,4 @@
-//! Many users at once, each with all that is his.
+//! Inserts many users at once, each with all their rows.
 
 use std::collections::BTreeMap;
 
@@ -14,29 +14,31 @@ use crate::{
     source::{Arg, args},
 };
 
-/// A user who is to be inserted, with all that is his.
+/// A user to insert, with all their rows.
 #[derive(Clone, Copy, Debug)]
 pub struct NewUser<'a> {
     /// The user.
     pub user: &'a User,
-    /// His credentials, preferred ones first.
+    /// The credentials, preferred ones first.
     pub credentials: &'a [Credential],
-    /// Roles that he holds directly.
+    /// The directly assigned roles.
     pub roles: &'a [RoleId],
-    /// Groups that he stands in directly.
+    /// The groups of which the user is a direct member.
     pub groups: &'a [GroupId],
-    /// What he allowed clients.
+    /// The consents granted to clients.
     pub consents: &'a [Consent],
 }
 
-/// Has PostgreSQL count users again, unless another transaction does: that may be an import that takes minutes.
-const MEASURE: Sql = Sql::new("keyraft_store::users::many::MEASURE", "ANALYZE (SKIP_LOCKED) usr");
+/// Refreshes PostgreSQL's statistics of the user table, unless another transaction holds the lock, such as an import
+/// that takes minutes.
+const MEASURE: Sql = Sql::new("keyraft_store::users::bulk_insert::ANALYZE", "ANALYZE (SKIP_LOCKED) usr");
 
-/// Says that many more users follow those whom this transaction has inserted.
+/// Refreshes the planner's statistics before this transaction inserts many more users.
 ///
-/// PostgreSQL looks up the user of every row that refers to one, by a plan that it keeps. What an import that was killed
-/// has left behind counts as an empty table to it, in which one index is as good as another; then it reads all users of
-/// the realm for each row. Measured now it finds users here, and until the end of the transaction nobody measures anew.
+/// PostgreSQL checks each foreign key to a user with a cached plan. After a killed import, the statistics describe an
+/// empty table, in which any index looks equally good; the check may then read all users of the realm for each row.
+/// Analyzing now finds the users already inserted, and the lock keeps others from analyzing again until the transaction
+/// ends.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -47,10 +49,10 @@ pub async fn more_follow(tx: &Tx) -> Result<(), Error> {
     Ok(())
 }
 
-/// Inserts users, as [`insert`](super::insert) does, with all that is theirs.
+/// Inserts users like [`insert`](super::insert), with all their rows.
 ///
 /// # Errors
-/// [`Error::Conflict`] when an id, name, or unique address is taken.
+/// [`Error::Conflict`] when an id, username or unique email address is taken.
 pub async fn insert_all(
     tx: &Tx,
     realm: &RealmId,

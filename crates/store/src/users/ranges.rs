@@ -1,51 +1,55 @@
-//! Parts of statements: the ranges of the indexes in which names that begin alike stand.
+//! SQL fragments that select index ranges of names with a common prefix.
+//!
+//! An email address, first name or last name is *implied* if the username starts with it (for an email address, with
+//! its local part). The other names, called *distinct* here, have partial indexes.
 
-macro_rules! starts {
+macro_rules! has_prefix {
     ($column:literal, $from:literal, $to:literal) => {
         concat!($column, " >= ", $from, " AND ", $column, " < ", $to)
     };
 }
 
-// No start finds a service account, so the indexes have none.
+// A prefix search never finds service accounts, so the indexes exclude them.
 macro_rules! range {
     ($column:literal, $from:literal, $to:literal) => {
         concat!(
             "SELECT username FROM usr WHERE realm_id = $1 AND service_client_id = '' AND ",
-            starts!($column, $from, $to)
+            has_prefix!($column, $from, $to)
         )
     };
 }
 
-// That his user name does not tell his address: the condition is that of the index, word for word.
+// The email address is not implied by the username. The condition must match that of the index exactly.
 macro_rules! untold_email {
     () => {
         " AND substr(email_key || '@', 1, length(username) + 1) <> username || '@'"
     };
 }
 
-// The same of his first or last name.
+// The same for the first or last name.
 macro_rules! untold_name {
     ($column:literal) => {
         concat!(" AND substr(username_key, 1, length(", $column, ")) <> ", $column)
     };
 }
 
-// Whose address begins so and is not told by his user name.
+// Users whose email address has the prefix and is not implied by their username.
 macro_rules! email_else {
     ($from:literal, $to:literal) => {
         concat!(range!("email_key", $from, $to), untold_email!())
     };
 }
 
-// The same of his first or last name.
+// The same for the first or last name.
 macro_rules! name_else {
     ($column:literal, $from:literal, $to:literal) => {
         concat!(range!($column, $from, $to), untold_name!($column))
     };
 }
 
-// Whose user name is the part of his address before the @. It tells the address, but not to a start that goes on after it.
-// He is found by his user name: the address is compared in a way for which there is no index.
+// The user whose username is the local part of their email address. The address is implied, but the username range
+// misses it if the prefix extends past the @. So the user is looked up by username, and the address is compared without
+// an index.
 macro_rules! mailbox {
     ($from:literal, $mailbox:literal) => {
         concat!(
@@ -59,8 +63,8 @@ macro_rules! mailbox {
     };
 }
 
-// Who is found by his user name, the first so many at least. User names are in order in their index, but for the few that a
-// search takes otherwise than they are written.
+// At least the first `$count` users that match by username. The index is in username order, except for the few
+// usernames that differ from their search key.
 macro_rules! told {
     ($count:literal, $mailbox:literal) => {
         concat!(
@@ -76,7 +80,7 @@ macro_rules! told {
     };
 }
 
-// In the order of its index, so that no more of it is read than is counted.
+// Ordered like its index, so that no more entries are read than are counted.
 macro_rules! in_order {
     ($entries:expr, $column:literal) => {
         concat!(
@@ -90,7 +94,7 @@ macro_rules! in_order {
     };
 }
 
-// At most $4 of the names that no user name tells, from $2 to $3.
+// At most $4 of the distinct names from $2 to $3.
 macro_rules! entries {
     () => {
         concat!(
@@ -105,12 +109,12 @@ macro_rules! entries {
     };
 }
 
-/// Where the texts with that start end.
+/// Returns the upper bound of the strings with that prefix.
 pub(super) fn after(start: &str) -> String {
     format!("{start}\u{10ffff}")
 }
 
-/// The user name that the start of an address has before its @.
+/// Returns the local part of an email address prefix, which may be a username.
 pub(super) fn mailbox(start: &str) -> &str {
     start.rsplit_once('@').map_or(start, |(mailbox, _)| mailbox)
 }

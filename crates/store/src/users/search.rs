@@ -1,10 +1,10 @@
-//! Searching users as Keycloak does.
+//! Searches users with Keycloak's semantics.
 //!
-//! `search` is words that all must match the start of user name, e-mail, first or last name; `*` stands for any
-//! text, `"word"` matches whole. The fields `username`, `email`, `firstName`, `lastName` match anywhere, `%` and
-//! `_` in them as in SQL, or whole with `exact`. A single word is found by four indexes (`starts`), an attribute by its
-//! rows; everything else walks the realm by user name. What one statement has no room for is sifted out of what it
-//! finds (`sift`).
+//! Each word of `search` must match the start of the username, email address, first name or last name; `*` is a
+//! wildcard, and `"word"` matches exactly. The fields `username`, `email`, `firstName` and `lastName` match substrings,
+//! with `%` and `_` as in SQL, or exactly with `exact`. A single word is found through four indexes (`prefixes`) and an
+//! attribute through its rows; any other search scans the realm by username. Conditions that do not fit into one
+//! statement are applied to its results (`post_filter`).
 
 use keyraft_model::{RealmId, User, text};
 
@@ -14,35 +14,35 @@ use crate::{
     sql::{Sql, statements},
 };
 
-/// What to search for; empty members match everyone.
+/// A user search. Empty fields match every user.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct UserQuery {
-    /// Words over user name, e-mail, first and last name.
+    /// Words to match in the username, email address, first name and last name.
     pub search: Option<String>,
-    /// User name.
+    /// Username.
     pub username: Option<String>,
-    /// E-mail address.
+    /// Email address.
     pub email: Option<String>,
     /// First name.
     pub first_name: Option<String>,
     /// Last name.
     pub last_name: Option<String>,
-    /// Whether the four fields, and attribute values, match whole. Keycloak's defaults differ: fields match
-    /// anywhere unless this is `Some(true)`, attribute values whole unless it is `Some(false)`.
+    /// Whether the four fields and attribute values must match exactly. Keycloak's defaults differ: fields match
+    /// substrings unless this is `Some(true)`, and attribute values match exactly unless it is `Some(false)`.
     pub exact: Option<bool>,
     /// Whether the user is enabled.
     pub enabled: Option<bool>,
-    /// Whether his address is verified.
+    /// Whether the email address is verified.
     pub email_verified: Option<bool>,
     /// Created at this time (Unix milliseconds) or later.
     pub created_after: Option<i64>,
     /// Created at this time (Unix milliseconds) or earlier.
     pub created_before: Option<i64>,
-    /// Attribute values that all must match; where they need not match whole, an empty one matches any.
+    /// Attribute values that must all match. In a substring search, an empty value matches any.
     pub attributes: Vec<(String, String)>,
     /// Whether service accounts are found too.
     pub service_accounts: bool,
-    /// An account elsewhere that he is linked with.
+    /// A federated identity that the user must have.
     pub linked: Option<LinkQuery>,
 }
 
@@ -51,11 +51,11 @@ pub struct UserQuery {
 pub struct LinkQuery {
     /// Alias of the provider; empty: any.
     pub provider: String,
-    /// Who he is there; empty: anybody.
+    /// The user's id at the provider; empty: any.
     pub subject: String,
 }
 
-/// Words of `search` and attributes that one statement has room for.
+/// The number of `search` words, and of attributes, that one statement can take.
 const SLOTS: usize = 4;
 
 macro_rules! conditions {
@@ -139,10 +139,10 @@ statements! {
     PATTERNS_COUNT = concat!("SELECT count(*) FROM usr WHERE ", conditions!(), by_patterns!());
 }
 
-/// Equal to no stored text: search columns hold no control characters.
+/// A string that equals no stored value, because search columns contain no control characters.
 const NOTHING: &str = "\u{1}";
 
-/// A page of the users that match, by user name.
+/// Returns a page of the matching users, ordered by username.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -159,7 +159,7 @@ pub async fn search(
     page(on, realm, query, first, max).await
 }
 
-/// A page of what one statement finds.
+/// Returns a page of the results of one statement.
 async fn page(
     on: &impl Source,
     realm: &RealmId,
@@ -184,7 +184,7 @@ async fn read(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Vec<Versione
     on.rows(sql, args).await?.iter().map(|row| super::from_row(sql, row)).collect()
 }
 
-/// How many users match.
+/// Returns the number of matching users.
 ///
 /// # Errors
 /// As [`search`].
@@ -202,24 +202,25 @@ pub async fn count(on: &impl Source, realm: &RealmId, query: &UserQuery) -> Resu
     number(on, plan.count.planned_anew(), plan.args).await
 }
 
-/// How many users the realm has, service accounts aside.
+/// Returns the number of users in the realm, excluding service accounts.
 pub(super) async fn people(on: &impl Source, realm: &RealmId) -> Result<i64, Error> {
     number(on, COUNT, args![realm.as_str()]).await
 }
 
-/// The one number that a statement finds.
+/// Runs a statement that returns one number.
 async fn number(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<i64, Error> {
     on.row(sql, args).await?.map_or(Ok(0), |row| row.int(sql, 0))
 }
 
 impl UserQuery {
-    /// Whether no statement has room for all that it asks for.
+    /// Whether the query has more conditions than one statement can take.
     fn is_sifted(&self) -> bool {
         let words = words(self.search.as_deref().unwrap_or_default()).len();
         self.linked.is_some() || words > SLOTS || self.attributes.len() > SLOTS
     }
 
-    /// What a name must begin with, where that is said by one word. It finds no service accounts, and an attribute finds fewer.
+    /// Returns the prefix if `search` is a single prefix word. The prefix indexes exclude service accounts, and an
+    /// attribute is more selective, so such queries have none.
     fn start(&self) -> Option<String> {
         match words(self.search.as_deref()?).as_slice() {
             [word] if self.attributes.is_empty() && !self.service_accounts => {
@@ -229,12 +230,12 @@ impl UserQuery {
         }
     }
 
-    /// Whether `search` is all that it asks for.
+    /// Whether `search` is the query's only condition.
     fn is_search(&self) -> bool {
         Self { search: None, ..self.clone() }.is_empty()
     }
 
-    /// Whether it matches every user but service accounts.
+    /// Whether it matches every user except service accounts.
     fn is_empty(&self) -> bool {
         let mut plain = self.clone();
         plain.exact = None;
@@ -243,7 +244,7 @@ impl UserQuery {
     }
 }
 
-/// Which statement to run, with its arguments but for the page.
+/// The statements to run, with their arguments except those for paging.
 struct Plan {
     page: Sql,
     count: Sql,
@@ -284,8 +285,8 @@ fn conditions(realm: &RealmId, query: &UserQuery) -> Vec<Arg> {
     args
 }
 
-/// Appends the arguments of attributes and says which statements take them. With whole values the first attribute
-/// leads, by its index.
+/// Appends the attribute arguments and returns the statements that take them. For exact values, the first attribute
+/// drives the search through its index.
 fn attributes(query: &UserQuery, args: &mut Vec<Arg>) -> (Sql, Sql) {
     let is_exact = query.exact != Some(false);
     let mut slots: Vec<_> = query.attributes.iter().take(SLOTS).cloned().collect();
@@ -303,16 +304,16 @@ fn attributes(query: &UserQuery, args: &mut Vec<Arg>) -> (Sql, Sql) {
 /// A word of `search`.
 #[derive(Debug, PartialEq)]
 enum Word {
-    /// Equal to it.
+    /// An exact match.
     Whole(String),
-    /// Matches it, with `*` for any text, at the start.
+    /// A prefix match, with `*` as a wildcard.
     Start(String),
 }
 
 impl Word {
     fn pattern(&self) -> String {
         match self {
-            // No name is empty, and an empty pattern would be no condition.
+            // No name is empty, and an empty pattern would disable the condition.
             Self::Whole(text) if text.is_empty() => NOTHING.into(),
             Self::Whole(text) => escape(text, true),
             Self::Start(text) => {
@@ -322,7 +323,7 @@ impl Word {
         }
     }
 
-    /// The text that a match starts with, where that says all.
+    /// Returns the prefix if the word is a plain prefix without inner wildcards.
     fn prefix(&self) -> Option<&str> {
         match self {
             Self::Start(text) => Some(text.strip_suffix('*').unwrap_or(text))
@@ -349,19 +350,19 @@ fn words(search: &str) -> Vec<Word> {
     words
 }
 
-/// A pattern that finds what contains `text` with its wildcards. Nobody is found by a name that he does not have.
+/// Returns a substring pattern for `text`, keeping its wildcards. The pattern never matches an empty name.
 pub(crate) fn part(text: &str) -> String {
     let is_any = text.chars().all(|character| character == '%');
     if is_any { "%_%".to_owned() } else { format!("%{}%", escape(text, false)) }
 }
 
-/// A pattern that finds what contains `text`, case ignored.
+/// Returns a case-insensitive substring pattern for `text`.
 fn infix(text: &str) -> String {
     format!("%{}%", escape(&text::lower(text), true))
 }
 
-/// A pattern that finds what contains `text`, case ignored and `*` standing for any text; or is it, where that must be
-/// so. Empty where everything is found.
+/// Returns a case-insensitive pattern for `text`: exact, or a substring with `*` as a wildcard. An empty pattern
+/// matches everything.
 pub(crate) fn holding(text: &str, is_exact: bool) -> String {
     let pattern = escape(&key(text), true);
     if pattern.is_empty() || is_exact { pattern } else { format!("%{}%", pattern.replace('*', "%")) }
@@ -379,21 +380,21 @@ fn escape(text: &str, wildcards: bool) -> String {
     escaped
 }
 
-/// Attribute values of more bytes are long.
+/// The size in bytes above which an attribute value is hashed.
 const LONG: usize = 255;
 
-/// What a search column holds of a text: folded, without control characters, its first 255 characters.
+/// Returns the search key of a string: folded, without control characters, and cut to 255 characters.
 pub(crate) fn key(text: &str) -> String {
     text::search_key(text).chars().filter(|character| !character.is_control()).take(255).collect()
 }
 
-/// What stands for an attribute's whole value where one is looked for: the folded value, since case does not count. A long one
-/// must be written the same.
+/// Returns the key for an exact search of an attribute value. It is folded, because case is ignored; a long value must
+/// match as written.
 fn whole(value: &str) -> String {
     if value.len() <= LONG { key(value) } else { value_key(value) }
 }
 
-/// What stands for an attribute's whole value: the value, or its hash when it is long.
+/// Returns the stored key of an attribute value: the value itself, or its hash if it is long.
 pub(crate) fn value_key(value: &str) -> String {
     if value.len() <= LONG {
         return value.replace('\0', "");

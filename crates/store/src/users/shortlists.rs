@@ -1,9 +1,9 @@
-//! Shortlists: for each start that very many names have, the first people who have it, by user name.
-//! See `docs/decisions/0035-user-search-prefix-cache.md`.
+//! The prefix cache: for each very common name prefix, the first matching users by username. See
+//! `docs/decisions/0035-user-search-prefix-cache.md`.
 //!
-//! No index tells them: one by last name has the hundred thousand who begin with "Ma" in another order than a page. Who
-//! writes a user leaves the lists alone and notes his names (`namings`); [`tend`] works those in, and makes lists where
-//! they are missing (`survey`). A search reads both, so it is right however late that is done.
+//! No index provides this: the last name index does not have the hundred thousand users starting with "Ma" in page
+//! order. A write to a user leaves the lists alone and records the changed names (`name_changes`). [`tend`] applies
+//! those and builds missing lists (`rebuild`). A search reads both, so it is correct however late that happens.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,22 +30,24 @@ statements! {
               (SELECT prefix FROM usr_shortlist WHERE realm_id = $1 AND prefix >= $2 AND prefix < $3 LIMIT 500)";
 }
 
-/// So many names make a start common. Fewer are put in order as fast as a list is read.
+/// The number of names that make a prefix common. Fewer are sorted as fast as a list is read.
 pub(crate) const COMMON: u16 = 1_000;
-/// People on a list that is new.
+/// The number of users on a new list.
 pub(crate) const LENGTH: u16 = 256;
-/// With fewer, two pages of 100 and who says that more follow, it is made anew.
+/// The length below which a list is rebuilt: two pages of 100, and one user to show that more follow.
 const SHORTEST: usize = 201;
-/// No longer start has a list, in bytes: a thousand people of one long name would else make hundreds.
+/// The maximum length in bytes of a cached prefix. Otherwise a thousand users with one long name would create hundreds
+/// of lists.
 const LONGEST_START: usize = 48;
-/// Who has it alone writes lists: one made by another could miss a naming that is worked in meanwhile.
+/// The lease for writing lists. A list built by a second writer could miss a name change that is applied in the
+/// meantime.
 const LEASE: &str = "shortlists";
 
-/// Brings the shortlists of all realms up to date, and takes that over from whoever is at it. After an import it reads all
-/// names of the realm once.
+/// Updates the prefix cache of all realms, taking the lease from any other writer. After an import it reads all names
+/// of the realm once.
 ///
 /// # Errors
-/// [`Error::Unavailable`]; [`Error::Conflict`] where another took it over. What is left is found again.
+/// [`Error::Unavailable`]; [`Error::Conflict`] if another writer took the lease. The next call continues the work.
 pub async fn tend(db: &Db) -> Result<(), Error> {
     let mut realms = namings::realms(db).await?;
     if realms.is_empty() {
@@ -53,7 +55,7 @@ pub async fn tend(db: &Db) -> Result<(), Error> {
     }
     let fence = leases::seize(db, LEASE).await?;
     let mut outcome = Ok(());
-    // Batch by batch: neither a realm that is written without end nor one that fails keeps the others waiting.
+    // One batch per realm at a time, so that neither a constantly written realm nor a failing one delays the others.
     loop {
         let mut is_done = true;
         for realm in &realms {
@@ -70,7 +72,7 @@ pub async fn tend(db: &Db) -> Result<(), Error> {
     }
 }
 
-/// The lists of a realm, for who has the lease.
+/// The lists of a realm, as accessed by the lease holder.
 struct Lists<'a> {
     db: &'a Db,
     realm: &'a RealmId,
@@ -78,7 +80,7 @@ struct Lists<'a> {
 }
 
 impl Lists<'_> {
-    /// Works a batch of namings in and forgets them; says whether those were all.
+    /// Applies and deletes one batch of name changes, and returns whether it was the last.
     async fn catch_up(&self) -> Result<bool, Error> {
         let of_anybody = namings::of_anybody(self.db, self.realm).await?;
         if !of_anybody.is_empty() {
@@ -96,17 +98,17 @@ impl Lists<'_> {
         Ok(namings.len() < namings::BATCH.into())
     }
 
-    /// Has the list of a start know of these namings; says whether lists of longer starts still have to.
+    /// Applies these name changes to a prefix's list, and returns whether the lists of longer prefixes still need them.
     async fn amend(&self, start: &str, namings: &[&Naming]) -> Result<bool, Error> {
         match self.db.row(FIND_FIRST, self.range(start)).await? {
             None if !is_shared(self.db, self.realm, start, COMMON.into()).await? => return Ok(false),
-            // Nobody searches for nothing: that list only says that there may be others.
+            // The empty prefix is never searched: its list only marks that others may exist.
             Some(row) if row.text(FIND_FIRST, 0)?.is_empty() => return Ok(true),
             Some(row) if row.text(FIND_FIRST, 0)? == start => {
                 let before = doc::read(FIND_FIRST, &row, 1).unwrap_or_default();
                 let list = amended(&before, start, namings);
                 if list.len() < SHORTEST {
-                    // The lists of longer starts are right, and serve meanwhile.
+                    // The lists of longer prefixes are still correct, and serve in the meantime.
                     self.write(DELETE_ONE, &[args![self.realm.as_str(), start]]).await?;
                     survey::run(self, start).await?;
                 } else if list != before {
@@ -114,13 +116,13 @@ impl Lists<'_> {
                 }
                 return Ok(true);
             }
-            // It has become common, or who made its lists did not get to the end.
+            // The prefix has become common, or an earlier rebuild was interrupted.
             _ => {}
         }
         self.renew(start).await.map(|()| false)
     }
 
-    /// Makes the lists of a start and of all that go on from it anew.
+    /// Rebuilds the lists of a prefix and of all its extensions.
     async fn renew(&self, start: &str) -> Result<(), Error> {
         while self.write(DELETE, &[self.range(start)]).await? > 0 {}
         survey::run(self, start).await
@@ -132,7 +134,7 @@ impl Lists<'_> {
         self.write(PUT, &rows).await.map(|_| ())
     }
 
-    /// Runs a statement for each of the rows, unless the lease is lost; says how many it touched.
+    /// Runs a statement for each row unless the lease is lost, and returns the number of affected rows.
     async fn write(&self, sql: Sql, rows: &[Vec<Arg>]) -> Result<u64, Error> {
         let mut touched = 0;
         for rows in rows.chunks(namings::BATCH.into()) {
@@ -154,7 +156,8 @@ impl Lists<'_> {
     }
 }
 
-/// A list with who has the start now. Nobody is added behind its end: who else stands between is not known.
+/// Returns the list updated to the users who have the prefix now. No user is added after its end, because the users in
+/// between are unknown.
 fn amended(before: &BTreeSet<String>, start: &str, namings: &[&Naming]) -> BTreeSet<String> {
     let mut list = before.clone();
     for naming in namings {
@@ -168,7 +171,7 @@ fn amended(before: &BTreeSet<String>, start: &str, namings: &[&Naming]) -> BTree
     list.into_iter().take(LENGTH.into()).collect()
 }
 
-/// The starts of the noted names that are one letter longer, each with its namings.
+/// Groups name changes by the prefixes of their names that are one character longer.
 fn longer<'a>(start: &str, namings: &[&'a Naming]) -> BTreeMap<&'a str, Vec<&'a Naming>> {
     let next = |name: &'a String| {
         let end = start.len() + name.strip_prefix(start)?.chars().next()?.len_utf8();

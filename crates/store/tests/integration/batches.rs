@@ -34,7 +34,7 @@ async fn insert(db: &Db, table: &str, number: usize, values: &str) {
     rows(db, format!("INSERT INTO {table} SELECT {values} FROM ({numbers}) AS numbers")).await;
 }
 
-/// A realm with `number` users.
+/// Inserts a realm with `number` users.
 async fn realm(db: &Db, id: &str, number: usize) -> RealmId {
     let realm = Realm { id: id.into(), realm: id.into(), ..Realm::default() };
     db.write(async |tx| realms::insert(&tx, &realm).await).await.expect("inserts");
@@ -45,7 +45,7 @@ async fn realm(db: &Db, id: &str, number: usize) -> RealmId {
 
 /// Takes the pending changes and returns whether one drops all cached users.
 async fn drops_cached_users(db: &Db) -> bool {
-    let (all, _) = changes::list(db, &changes::Place::default(), 1_000).await.expect("reads");
+    let (all, _) = changes::list(db, &changes::Cursor::default(), 1_000).await.expect("reads");
     let all: Vec<_> = all.into_iter().map(|row| row.change).collect();
     changes::delete(db, &all).await.expect("deletes");
     all.iter().any(|change| change.kind == Kind::Whole)

@@ -30,8 +30,11 @@ const ALLOWED: [(&str, &str); 10] = [
     ("search::SEARCH_COUNT", COUNT),
     ("search::ATTRIBUTES_COUNT", COUNT),
     ("search::PATTERNS_COUNT", COUNT),
-    ("namings::REALMS", "returns realms, and reads at most one naming of each"),
-    ("namings::OF_ANYBODY", "one row for each large import since the last round of the shortlist job"),
+    ("name_changes::REALMS", "returns realms, and reads at most one name change of each"),
+    (
+        "name_changes::REBUILD_MARKERS",
+        "one row for each large import since the last round of the prefix cache job",
+    ),
     ("fences::FIND_OVER", "the fences of one user, and at most two for the realm and for each client"),
     ("reap::DELETE_FENCE", "deletes one row by its key; the subquery stops at the first older session"),
     ("reap::DELETE_FENCE_OF_USER", "deletes one row by its key; the subquery reads one user's sessions"),

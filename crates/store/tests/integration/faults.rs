@@ -1,7 +1,7 @@
-//! A database that fails in every way, and what becomes of reads and writes meanwhile.
+//! Tests reads and writes while the database fails in various ways.
 //!
-//! A proxy between the store and PostgreSQL loses answers, cuts, refuses, falls silent. On a machine without
-//! PostgreSQL these tests are skipped.
+//! A proxy between the store and PostgreSQL drops responses, cuts or refuses connections, or hangs. On a machine
+//! without PostgreSQL these tests are skipped.
 
 use std::{
     path::PathBuf,
@@ -21,11 +21,11 @@ use sqlx::{Connection as _, PgConnection};
 use crate::fault_proxy::{Fault, FaultProxy, Point, Upstream, Weather};
 use crate::support;
 
-/// A caller hears "unavailable" by then, and a little later on a busy machine.
+/// The time within which a caller gets `Unavailable`, with a margin for a busy machine.
 const PATIENCE: Duration = Duration::from_millis(2_500);
 const CONNECTIONS: u32 = 4;
 
-/// A store behind the proxy, and one that goes straight to the same database.
+/// A store behind the proxy, and one that connects directly to the same database.
 struct House {
     db: Db,
     direct: support::Fresh,
@@ -35,7 +35,7 @@ struct House {
 }
 
 impl House {
-    /// `None` where there is no PostgreSQL.
+    /// Returns `None` without PostgreSQL.
     async fn open() -> Option<Self> {
         let Some(direct) = support::postgres().await else {
             eprintln!("SKIPPED: faults: PostgreSQL's programs are not installed");
@@ -51,7 +51,7 @@ impl House {
         Some(Self { db, direct, proxy, realm: realm.id, runs: AtomicUsize::new(0) })
     }
 
-    /// Adds a user of a new name in every run: what is done twice can be counted.
+    /// Adds a user with a new name in every run of the transaction, so that duplicate commits can be counted.
     async fn add(&self) -> Result<String, Error> {
         self.db
             .write(async |tx| {
@@ -64,7 +64,7 @@ impl House {
             .await
     }
 
-    /// Names of users that are there, as the database itself says.
+    /// Returns the existing usernames, read directly from the database.
     async fn names(&self) -> Vec<String> {
         let found = users::search(&self.direct.db, &self.realm, &UserQuery::default(), 0, 100).await;
         found.expect("reads").into_iter().map(|found| found.value.username).collect()
@@ -74,7 +74,7 @@ impl House {
         users::find_by_username(&self.db, &self.realm, "nobody").await.map(|_| ())
     }
 
-    /// As many at once as there are connections: one that leaked would be missed.
+    /// Uses every connection at once, so that a leaked one is detected.
     async fn is_whole(&self) -> bool {
         let all = (0..CONNECTIONS).map(|_| async {
             self.db.read(async |tx| users::find_by_username(&tx, &self.realm, "nobody").await).await.is_ok()
@@ -93,7 +93,7 @@ impl House {
     }
 }
 
-/// Where a database's address leads, its user and its name.
+/// Returns the server, user and database name of a URL.
 pub(crate) fn place(url: &str) -> (Upstream, String, String) {
     let rest = url.strip_prefix("postgres://").or_else(|| url.strip_prefix("postgresql://"));
     let (rest, options) =
@@ -219,7 +219,7 @@ async fn a_conflict_of_serialization_is_retried_so_often_and_no_more() {
     assert!(before.2.elapsed() < Duration::from_secs(10));
 }
 
-/// Adds a user in a transaction that has looked at all others.
+/// Adds a user in a transaction that has read all other users.
 async fn add_to_all(tx: &Tx, realm: &RealmId, name: &str) -> Result<(), Error> {
     users::search(tx, realm, &UserQuery::default(), 0, 100).await?;
     let user = User { id: name.into(), username: name.into(), ..User::default() };
@@ -316,7 +316,7 @@ async fn silence_in_the_middle_of_a_transaction_ends_it_in_time() {
     assert_eq!(house.names().await, Vec::<String>::new());
 }
 
-/// When something began; for want of another way out of a closure.
+/// A start time, returned as an error because that is the only way out of the closure.
 #[derive(Debug)]
 struct Kept(Instant);
 
@@ -329,7 +329,7 @@ impl From<Error> for Kept {
 #[tokio::test]
 async fn stranded_connections_are_not_tried_one_after_another() {
     let Some(house) = House::open().await else { return };
-    // Two at once, so that there are two: over a single one nothing tells a stranded answer from a slow one.
+    // Two at once, to open two connections: with only one, a stranded response cannot be distinguished from a slow one.
     let both = house.db.read(async |_| house.read().await).await;
     both.expect("both are made");
     // They go back into the pool in the background.
@@ -361,7 +361,7 @@ async fn a_slow_statement_is_waited_for_while_the_database_answers_others() {
     house.proxy.set(Weather::Slow(Duration::from_millis(250)));
 
     let began = Instant::now();
-    house.add().await.expect("slow is not away");
+    house.add().await.expect("a slow database is not unavailable");
     assert!(began.elapsed() > Duration::from_secs(1));
     assert!(!house.db.is_away());
 }
@@ -377,7 +377,7 @@ async fn who_leaves_in_the_middle_leaves_no_transaction_behind() {
     house.proxy.set(Weather::Clear);
     house.heals_within(Duration::from_secs(5)).await;
 
-    // Written outside any transaction: seen by others at once, or never if one was left open.
+    // Written outside any transaction: visible to others immediately, or never if a transaction was left open.
     for round in 0..2 * CONNECTIONS {
         let name = format!("state-{round}");
         assert!(server_state::put(&house.db, &name, "{}", None).await.expect("writes"));

@@ -1,4 +1,4 @@
-//! What invitations to organizations promise, on every database.
+//! Tests invitations to organizations, on every database.
 
 use keyraft_model::{Invitation, Organization, Realm, RealmId, UnixMs};
 use keyraft_store::{

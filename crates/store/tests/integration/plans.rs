@@ -1,7 +1,7 @@
-//! How PostgreSQL runs the statements about users when there are many of them: by index, whatever the number.
+//! Checks that PostgreSQL runs the user statements by index, however many users there are.
 //!
-//! Forty thousand users by default; `KEYRAFT_TEST_USERS` names another number (a million takes some minutes) and
-//! has the times of each kind of read printed. On a machine without PostgreSQL these tests are skipped.
+//! The default is 40,000 users. `KEYRAFT_TEST_USERS` sets another number (a million takes a few minutes) and prints the
+//! time of each kind of read. On a machine without PostgreSQL these tests are skipped.
 
 use std::{
     sync::Arc,
@@ -21,8 +21,8 @@ use crate::support;
 
 /// The tables that grow with the users.
 const LARGE: [&str; 6] = ["usr", "usr_attr", "usr_role", "usr_grp", "credential", "consent"];
-/// Statements that ask for any text anywhere or for how many match, which may look at every user of the realm, and
-/// those whose plan is made for their values: here there are none.
+/// Statements that are exempt: substring searches and counts, which may scan the realm, and those planned for their
+/// arguments, which this test does not have.
 const PLANNED_ANEW: [&str; 8] = [
     "search::SEARCH",
     "search::starts::PAGE",
@@ -42,8 +42,8 @@ fn how_many() -> i64 {
     std::env::var("KEYRAFT_TEST_USERS").ok().and_then(|number| number.parse().ok()).unwrap_or(40_000)
 }
 
-/// Puts users straight into the tables: `user0000001` and so on, whose last names run the other way; one department
-/// in a hundred users, one group and one role in fifty.
+/// Inserts users directly: `user0000001` and so on, with last names in reverse order. One in a hundred has a
+/// department, and one in fifty a group and a role.
 async fn fill(connection: &mut PgConnection, number: i64) {
     let each = format!("FROM generate_series(1, {number}) AS n");
     let name = "'user' || lpad(CAST(n AS TEXT), 7, '0')";
@@ -52,11 +52,11 @@ async fn fill(connection: &mut PgConnection, number: i64) {
     let user = format!(
         r#"'{{"id":"id-' || n || '","username":"' || {name} || '","enabled":true,"lastName":"' || {last} || '"}}'"#
     );
-    // A secret as the tests' sealer leaves it, back to front.
+    // A secret as the test sealer stores it, reversed.
     let secret = r#"'{"secretData":"sealed:credential:r/id-' || n || '/c:doc.secretData:}{"}'"#;
     let consent = r#"'{"client":"client","scopes":[],"created":1,"updated":1}'"#;
     for statement in [
-        // Rows that are made here need no check of what they refer to.
+        // Skip foreign key checks for these generated rows.
         "SET session_replication_role = replica".to_owned(),
         "INSERT INTO realm VALUES ('r', 'r', '{}', 1)".to_owned(),
         format!(
@@ -81,9 +81,9 @@ async fn fill(connection: &mut PgConnection, number: i64) {
     }
 }
 
-/// How often each large table was read from end to end, once all other connections have ended.
+/// Returns the number of sequential scans of each large table, once all other connections have ended.
 async fn whole_reads(connection: &mut PgConnection) -> Vec<(String, i64)> {
-    // What a session did is counted when it ends, or some ten seconds later while it is idle.
+    // A session's statistics are reported when it ends, or after about ten seconds of idleness.
     let others = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() \
                   AND backend_type = 'client backend' AND pid <> pg_backend_pid()";
     let began = Instant::now();
@@ -98,7 +98,7 @@ async fn whole_reads(connection: &mut PgConnection) -> Vec<(String, i64)> {
     all.filter(|(table, _)| LARGE.contains(&table.as_str())).collect()
 }
 
-/// A large table that a plan reads from end to end.
+/// Returns a plan line that scans a large table sequentially.
 fn walked(plan: &[String]) -> Option<&String> {
     let is_large = |line: &str| LARGE.iter().any(|table| line.split(' ').any(|word| word == *table));
     plan.iter().find(|line| line.contains("Seq Scan on") && is_large(line))
@@ -109,7 +109,7 @@ async fn every_statement_about_users_is_planned_by_index() {
     let Some(fresh) = support::postgres().await else { return };
     let mut connection = PgConnection::connect(&fresh.url).await.expect("connects");
     fill(&mut connection, how_many()).await;
-    // Kept plans fit all values: the ones that a busy server ends up with.
+    // Force generic plans, which a busy server ends up using.
     connection.execute("SET plan_cache_mode = force_generic_plan").await.expect("sets");
 
     let of_users = |text: &str| LARGE.iter().any(|table| text.split([' ', '(']).any(|word| word == *table));
@@ -140,7 +140,7 @@ async fn every_statement_about_users_is_planned_by_index() {
     assert!(count > 25, "{count} statements were looked at");
 }
 
-/// Runs a read often enough for the database to settle on a plan, and says how long the last one took.
+/// Runs a read often enough for the database to settle on a plan, and reports the time of the last run.
 async fn timed<T, F: Future<Output = Result<T, keyraft_store::Error>>>(
     what: &str,
     read: impl Fn() -> F,
@@ -183,7 +183,7 @@ async fn read_everything(db: &Db, realm: &RealmId, number: i64) {
     assert_eq!(timed("after a name", || users::list_after(db, realm, "user0000500", 100)).await.len(), 100);
 
     for (what, text, matches) in
-        [("a rare start of a name", "user00012", 100_u8), ("a whole last name", "last0000012", 1)]
+        [("a rare name prefix", "user00012", 100_u8), ("a whole last name", "last0000012", 1)]
     {
         let query = search_for(text);
         assert_eq!(
@@ -197,15 +197,14 @@ async fn read_everything(db: &Db, realm: &RealmId, number: i64) {
     assert_eq!(timed("one department", || users::search(db, realm, &department, 0, 1_000)).await.len(), 100);
     assert_eq!(timed("and how many", || users::count(db, realm, &department)).await, 100);
 
-    // Last names run the other way: whoever cuts the list by them shows the wrong page.
+    // Last names are in reverse order, so limiting the results by last name would return the wrong page.
     let common = search_for("last");
-    let page = timed("the first page of a common start", || users::search(db, realm, &common, 0, 100)).await;
+    let page = timed("the first page of a common prefix", || users::search(db, realm, &common, 0, 100)).await;
     assert_eq!((page.len(), page[0].value.username.as_str()), (100, "user0000001"));
 
     users::shortlists::tend(db).await.expect("tends");
     let late = search_for("last000");
-    let page =
-        timed("that of a start that the last users have", || users::search(db, realm, &late, 0, 100)).await;
+    let page = timed("a prefix that the last users have", || users::search(db, realm, &late, 0, 100)).await;
     assert_eq!((page.len(), page[0].value.username.clone()), (100, format!("user{:07}", number - 9_999)));
 }
 
@@ -216,7 +215,7 @@ async fn no_read_of_users_walks_a_table_and_no_page_is_cut() {
     let mut connection = PgConnection::connect(&fresh.url).await.expect("connects");
     fill(&mut connection, number).await;
     let realm = RealmId::from("r");
-    // Each index that the migrations made was a walk through its table.
+    // Creating each index in the migrations scanned its table.
     fresh.db.close().await;
     let before = whole_reads(&mut connection).await;
     let db = open(&fresh.url).await;
@@ -226,7 +225,7 @@ async fn no_read_of_users_walks_a_table_and_no_page_is_cut() {
     db.close().await;
     assert_eq!(whole_reads(&mut connection).await, before);
 
-    // What has to look at everybody says the whole truth.
+    // Reads that must scan all users return complete results.
     let db = open(&fresh.url).await;
     let common = search_for("last");
     assert_eq!(timed("how many have a common start", || users::count(&db, &realm, &common)).await, number);

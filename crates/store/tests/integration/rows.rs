@@ -1,4 +1,4 @@
-//! What the families promise, on every database.
+//! Tests the operations on each kind of entity, on every database.
 
 mod records;
 mod search;
@@ -373,9 +373,9 @@ async fn a_deleted_realm_is_gone_at_once_and_its_id_is_free_after_the_sweep() {
     }
 }
 
-/// All changes whose rows stand, read two at a time.
+/// Returns all change rows, read two at a time.
 async fn standing(db: &Db) -> Vec<changes::Change> {
-    let (mut found, mut place) = (Vec::new(), Some(changes::Place::default()));
+    let (mut found, mut place) = (Vec::new(), Some(changes::Cursor::default()));
     while let Some(after) = place {
         let (page, end) = changes::list(db, &after, 2).await.expect("reads");
         found.extend(page.into_iter().map(|row| row.change));
@@ -416,7 +416,7 @@ async fn two_transactions_that_collide_both_happen() {
         let db = &fresh.db;
         assert!(server_state::put(db, "n", "0", None).await.expect("writes"));
         let id = with_realm(&fresh).await;
-        // Each reads what the other writes: under SERIALIZABLE one of them is sent back.
+        // Each reads what the other writes, so under SERIALIZABLE one of them is retried.
         let bump = async |name: &str| {
             let runs = std::sync::atomic::AtomicU32::new(0);
             db.write(async |tx| {

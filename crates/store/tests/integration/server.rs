@@ -1,4 +1,4 @@
-//! What the server keeps for itself, on every database: leases, epochs, documents; and that it seals what is secret.
+//! Tests leases, epochs, server documents and the sealing of secrets, on every database.
 
 use keyraft_model::{Client, Component, Credential, Realm, User};
 use keyraft_store::{clients, cluster, components, credentials, leases, realms, server_state, users};
@@ -17,7 +17,7 @@ async fn a_lease_is_held_by_one_and_its_fence_rises_with_the_holder() {
         leases::give_back(db, "job", "a").await.expect("runs");
         assert_eq!(leases::take(db, "job", "b", 60_000).await.expect("runs"), Some(first + 1));
 
-        // At once: the database gives up all but one, and nobody hears of it.
+        // Concurrently: the database aborts all but one, and the retries hide that from the callers.
         let mut race = JoinSet::new();
         for holder in ["a", "b", "c", "d", "e", "f"] {
             let db = db.clone();

@@ -1,4 +1,4 @@
-//! What rows of sessions promise, on every database.
+//! Tests session rows, on every database.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -200,7 +200,7 @@ async fn a_fence_stays_while_a_row_stands_behind_it() {
 
         let over_alice = sessions::fences_over(db, &lab, &alice).await.expect("reads");
         let soon = sessions::reap(db, UnixMs(NOON.0 + HOUR), 100).await.expect("reaps");
-        // After a day, but while the session's row is there: only bob's has nothing behind it.
+        // After a day, while the session's row still exists, only bob's fence applies to no row.
         let session = SessionRow { expires: UnixMs(NOON.0 + 48 * HOUR), ..alices("a", 5) };
         put(db, &[session]).await;
         let later = sessions::reap(db, UnixMs(NOON.0 + 25 * HOUR), 100).await.expect("reaps");

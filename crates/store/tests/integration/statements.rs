@@ -1,4 +1,4 @@
-//! Every statement, on every database: its words, its parse, one run.
+//! Lints, prepares and runs every statement on every database.
 
 use keyraft_store::{migrate, statements};
 use sqlx::{Connection, Executor, PgConnection, SqliteConnection, Statement, TypeInfo};
@@ -90,7 +90,7 @@ async fn every_statement_prepares_and_runs_on_postgres() {
         let prepared = prepared.unwrap_or_else(|error| panic!("{}: {error}", sql.name));
         let types = prepared.parameters().map(|types| types.left().map(<[_]>::to_vec).unwrap_or_default());
         let mut query = sqlx::query(sql.text);
-        // A statement of many rows may not name one key twice.
+        // A multi-row statement must not have the same key twice.
         let text =
             |place: usize| if sql.name.ends_with("_SESSIONS") { format!("x{place}") } else { "x".into() };
         for (place, kind) in types.unwrap_or_default().iter().enumerate() {
@@ -138,10 +138,10 @@ async fn what_a_login_or_search_reads_is_found_by_an_index() {
             "credentials::LIST",
             "search::PREFIX",
             "search::ATTRIBUTES",
-            "starts::ENTRIES",
-            "starts::PAGE",
-            "starts::COUNT",
-            "starts::FILTERED",
+            "prefixes::ENTRIES",
+            "prefixes::PAGE",
+            "prefixes::COUNT",
+            "prefixes::FILTERED",
             "::MEMBERS",
             "::USERS_WITH",
         ]

@@ -1,5 +1,5 @@
-//! Databases for tests: a fresh SQLite file, and a fresh database in a throwaway PostgreSQL where its programs are
-//! installed. What is not installed is skipped, and said so.
+//! Test databases: a new SQLite file, and a new database in a throwaway PostgreSQL if it is installed. A missing
+//! database is skipped with a message.
 
 use std::{
     path::{Path, PathBuf},
@@ -14,7 +14,7 @@ use std::{
 use keyraft_store::{Db, SealError, Sealer, Settings, migrate};
 use sqlx::{Connection, PgConnection};
 
-/// Marks texts with their place instead of encrypting them, so that tests can see both.
+/// A sealer that labels values with their location instead of encrypting them, so that tests can see both.
 #[derive(Debug)]
 pub(crate) struct Marker;
 
@@ -38,7 +38,7 @@ impl Sealer for Marker {
     }
 }
 
-/// A migrated database of its own, with its address.
+/// A dedicated, migrated database with its URL.
 pub(crate) struct Fresh {
     pub(crate) db: Db,
     pub(crate) url: String,
@@ -53,7 +53,7 @@ impl Drop for Fresh {
     }
 }
 
-/// Every kind of database there is on this machine.
+/// Returns one database of every kind that is available on this machine.
 pub(crate) async fn each() -> Vec<Fresh> {
     let mut all = vec![sqlite().await];
     match postgres().await {
@@ -66,7 +66,7 @@ pub(crate) async fn each() -> Vec<Fresh> {
     all
 }
 
-/// A fresh SQLite file.
+/// Creates an SQLite database.
 pub(crate) async fn sqlite() -> Fresh {
     let folder = std::env::temp_dir().join(format!("keyraft-store-{}-{}", std::process::id(), number()));
     let url = format!("sqlite:{}", folder.join("test.db").display());
@@ -78,7 +78,7 @@ pub(crate) const CODE_POINT: &str = "TEMPLATE template0 ENCODING 'UTF8' LC_COLLA
 /// The same for English order, as in the stock `postgres` image. ICU needs no locale on the machine.
 pub(crate) const ENGLISH: &str = "TEMPLATE template0 ENCODING 'UTF8' LOCALE_PROVIDER icu ICU_LOCALE 'en-US'";
 
-/// A fresh database in the PostgreSQL that `KEYRAFT_TEST_PG_URL` names, or in a throwaway one.
+/// Creates a database in the PostgreSQL that `KEYRAFT_TEST_PG_URL` names, or in a throwaway one.
 ///
 /// It sorts in English order, so that a statement which depends on the default collation fails its test. The
 /// end-to-end suites use the `C` collation.
@@ -86,7 +86,7 @@ pub(crate) async fn postgres() -> Option<Fresh> {
     Some(open(empty_postgres(ENGLISH).await?, None).await)
 }
 
-/// The URL of a database there that has not been migrated.
+/// Creates an unmigrated database there and returns its URL.
 pub(crate) async fn empty_postgres(options: &str) -> Option<String> {
     static SERVER: OnceLock<Option<Server>> = OnceLock::new();
     if let Ok(url) = std::env::var("KEYRAFT_TEST_PG_URL") {

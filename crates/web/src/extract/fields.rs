@@ -8,11 +8,11 @@ use percent_encoding::percent_decode;
 
 use crate::body::{self, BodyError};
 
-/// The most bytes that a form may have.
+/// The maximum size of a form, in bytes.
 pub const MAX_BODY: usize = 64 * 1024;
 const MAX_FIELDS: usize = 100;
 
-/// The fields of a form or a query, in the order they came, duplicates included.
+/// The fields of a form or query in their received order, including duplicates.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Fields(Vec<(String, String)>);
 
@@ -25,7 +25,7 @@ pub struct Form(pub Fields);
 pub struct Query(pub Fields);
 
 impl Fields {
-    /// Reads `application/x-www-form-urlencoded` text; nothing when it has more than 100 fields.
+    /// Parses `application/x-www-form-urlencoded` text; `None` if it has more than 100 fields.
     pub fn read(text: &[u8]) -> Option<Self> {
         Self::read_with(text, decoded)
     }
@@ -51,27 +51,27 @@ impl Fields {
         self
     }
 
-    /// The first value of that name. An empty value is a value.
+    /// Returns the first value of a field, even if it is empty.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(found, _)| found == name).map(|(_, value)| value.as_str())
     }
 
-    /// The first value of that name unless it is empty.
+    /// Returns the first value of a field, unless it is empty.
     pub fn filled(&self, name: &str) -> Option<&str> {
         self.get(name).filter(|value| !value.is_empty())
     }
 
-    /// Every value of that name.
+    /// Returns all values of a field.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> + 'a {
         self.0.iter().filter(move |(found, _)| found == name).map(|(_, value)| value.as_str())
     }
 
-    /// Whether a field of that name came, empty or not: how a pressed button is recognised.
+    /// Whether a field is present, even if empty. This identifies a pressed button.
     pub fn has(&self, name: &str) -> bool {
         self.get(name).is_some()
     }
 
-    /// The first name that came more than once.
+    /// Returns the first repeated name.
     pub fn duplicated(&self) -> Option<&str> {
         let twice = |(at, (name, _)): &(usize, &(String, String))| {
             self.0[..*at].iter().any(|(earlier, _)| earlier == name)
@@ -84,24 +84,24 @@ impl Fields {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// All names and values, given away.
+    /// Converts into name and value pairs.
     pub fn into_pairs(self) -> Vec<(String, String)> {
         self.0
     }
 
-    /// Whether nothing came.
+    /// Whether there are no fields.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many fields came.
+    /// Returns the number of fields.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 }
 
-/// A name or a value as it was meant (WHATWG URL, "application/x-www-form-urlencoded parsing"). Most, long tokens among
-/// them, have nothing to decode.
+/// Decodes a name or value (WHATWG URL, "application/x-www-form-urlencoded parsing"). Most, including long tokens, need
+/// no decoding.
 fn decoded(text: &[u8]) -> String {
     if let Ok(plain) = std::str::from_utf8(text)
         && !text.contains(&b'%')
@@ -127,7 +127,7 @@ impl FromIterator<(String, String)> for Fields {
 }
 
 impl std::fmt::Debug for Fields {
-    /// Names only: values are passwords, codes and tokens.
+    /// Shows only the names, because values include passwords, codes and tokens.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.0.iter().map(|(name, _)| name)).finish()
     }
@@ -171,7 +171,7 @@ fn is_form(headers: &HeaderMap) -> bool {
         .is_some_and(|kind| kind.eq_ignore_ascii_case("application/x-www-form-urlencoded"))
 }
 
-/// Some of Java's HTTP clients send forms so unless they are told otherwise, and say it.
+/// Whether the form declares ISO-8859-1, which is the default of some Java HTTP clients.
 fn is_latin_1(headers: &HeaderMap) -> bool {
     content_type(headers).filter_map(|parameter| parameter.split_once('=')).any(|(name, value)| {
         name.eq_ignore_ascii_case("charset") && value.trim_matches('"').eq_ignore_ascii_case("ISO-8859-1")

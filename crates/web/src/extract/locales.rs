@@ -1,4 +1,4 @@
-//! The languages that a request asks for.
+//! The language preferences of a request.
 
 use axum::extract::FromRequestParts;
 use http::HeaderMap;
@@ -7,7 +7,7 @@ use http::request::Parts;
 use super::Fields;
 use crate::accept;
 
-/// What is known about the language that a person wants, the strongest first.
+/// The sources of a user's language preference, in order of precedence.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Locales {
     /// The language link that was just followed (`kc_locale`).
@@ -16,9 +16,9 @@ pub struct Locales {
     pub cookie: Option<String>,
     /// The language of the user's profile, once a user is known.
     pub user: Option<String>,
-    /// The client's wish (`ui_locales`, OpenID Connect Core section 3.1.2.1): tags parted by blanks.
+    /// The client's `ui_locales` (OpenID Connect Core section 3.1.2.1): space-separated tags.
     pub client: Option<String>,
-    /// The browser's wish, the most wanted first.
+    /// The browser's `Accept-Language`, most preferred first.
     pub browser: Vec<String>,
 }
 
@@ -35,7 +35,7 @@ impl Locales {
         }
     }
 
-    /// The wishes in the order in which they count.
+    /// Returns the language tags in order of precedence.
     pub fn wishes(&self) -> impl Iterator<Item = &str> {
         let own = [&self.chosen, &self.cookie, &self.user].into_iter().flatten().map(String::as_str);
         let client = self.client.iter().flat_map(|tags| tags.split_whitespace());

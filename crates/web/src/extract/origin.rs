@@ -1,4 +1,4 @@
-//! Who asked, and by which name: settled once per request by the layers, read by handlers.
+//! The client IP address and base URLs of a request, resolved once by the middleware.
 
 use std::net::IpAddr;
 use std::ops::Deref;
@@ -11,11 +11,11 @@ use http::request::Parts;
 use keyraft_model::{Realm, UnixMs};
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 
-/// The address of the caller: the peer, or what trusted proxies say of it.
+/// The caller's IP address: the peer's, or the one that trusted proxies report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientIp(pub IpAddr);
 
-/// The names that hold in one request, shared by all that handle it.
+/// A shared handle to the [`OriginInfo`] of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestOrigin(Arc<Names>);
 
@@ -33,28 +33,28 @@ impl From<Names> for RequestOrigin {
     }
 }
 
-/// Who asked, and by which names. No text ends with a slash.
+/// The client IP address and base URLs of a request. No URL ends with a slash.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Names {
-    /// Who asked.
+    /// The caller's IP address.
     pub client_ip: IpAddr,
-    /// Whether people reach us by https: decides cookie names and their `Secure`.
+    /// Whether browsers reach the server over HTTPS, which determines cookie names and `Secure`.
     pub https: bool,
-    /// What people and the issuer use, such as `https://id.example.com`.
+    /// The base URL for browsers and the issuer, such as `https://id.example.com`.
     pub base: String,
-    /// What servers use in discovery, where it may follow the request: another than `base`.
+    /// The back-channel base URL in discovery, if it follows the request and may differ from `base`.
     pub backchannel: Option<String>,
-    /// Where the admin console and the admin API are named, if not at `base`.
+    /// The base URL of the admin console and admin API, if it differs from `base`.
     pub admin: Option<String>,
     /// The path of `base`, which links put before `/realms` and `/resources`: usually empty.
     pub root: String,
-    /// When the request came by this node's clock: for pages. Sessions live by the log's clock.
+    /// The time of the request by this node's clock, for pages. Sessions use the cluster's clock.
     pub at: UnixMs,
-    /// What the caller's browser calls itself ([`crate::device`]).
+    /// The `User-Agent` header ([`crate::device`]).
     pub user_agent: Option<http::HeaderValue>,
 }
 
-/// What a path segment may hold unescaped (RFC 3986 section 3.3).
+/// The characters to escape in a path segment (RFC 3986 section 3.3).
 const SEGMENT: &AsciiSet = &CONTROLS
     .add(b' ')
     .add(b'"')
@@ -74,31 +74,31 @@ const SEGMENT: &AsciiSet = &CONTROLS
     .add(b'}')
     .add(b';');
 
-/// A name as a path segment of a URL.
+/// Escapes a name as a URL path segment.
 pub fn segment(name: &str) -> String {
     utf8_percent_encode(name, SEGMENT).collect()
 }
 
-/// A text as the value of a query's parameter: everything but letters, digits and `-._~` is escaped.
+/// Escapes a query parameter value: everything except letters, digits and `-._~`.
 pub fn query_value(text: &str) -> String {
     utf8_percent_encode(text, VALUE).to_string()
 }
 
-/// RFC 3986 section 2.3: what never needs an escape.
+/// All characters except the unreserved ones (RFC 3986 section 2.3).
 const VALUE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 impl Names {
-    /// Where the admin console and the admin API are named.
+    /// Returns the base URL of the admin console and admin API.
     pub fn admin(&self) -> &str {
         self.admin.as_deref().unwrap_or(&self.base)
     }
 
-    /// The base URL of a realm for people: its own `frontendUrl` before the server's.
+    /// Returns a realm's base URL for browsers: its `frontendUrl`, or else the server's.
     pub fn realm_base<'a>(&'a self, realm: &'a Realm) -> &'a str {
         realm.frontend_url().map_or(&self.base, |url| url.trim_end_matches('/'))
     }
 
-    /// Whether the realm's `sslRequired` is content with how the request came: over https, or from where it need not.
+    /// Whether the request satisfies the realm's `sslRequired`: it uses HTTPS or is exempt.
     pub fn is_secure_enough(&self, realm: &Realm) -> bool {
         let required = |what| realm.ssl_required.eq_ignore_ascii_case(what);
         self.https || required("none") || !required("all") && is_local(self.client_ip)
@@ -109,7 +109,7 @@ impl Names {
         [self.realm_base(realm), "/realms/", &segment(&realm.realm)].concat()
     }
 
-    /// Where servers reach a realm: the issuer, unless back-channel names follow the request.
+    /// Returns a realm's back-channel URL: the issuer, unless back-channel URLs follow the request.
     pub fn backchannel_issuer(&self, realm: &Realm) -> String {
         match self.backchannel.as_deref() {
             Some(backchannel) if backchannel != self.base => {
@@ -125,7 +125,7 @@ impl Names {
     }
 }
 
-/// Addresses from which `external` does not ask for https: the machine itself and private networks.
+/// Whether `sslRequired=external` exempts this IP address: loopback and private networks.
 fn is_local(ip: IpAddr) -> bool {
     match ip.to_canonical() {
         IpAddr::V4(ip) => ip.is_loopback() || ip.is_private() || ip.is_link_local(),
@@ -151,7 +151,7 @@ impl<S: Send + Sync> FromRequestParts<S> for ClientIp {
 
 fn settled(parts: &Parts) -> Result<&RequestOrigin, Box<Response>> {
     parts.extensions.get::<RequestOrigin>().ok_or_else(|| {
-        tracing::error!("a route is served without the layers that settle the origin");
+        tracing::error!("a route is served without the request origin middleware");
         let mut response = Response::default();
         *response.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
         Box::new(response)

@@ -20,7 +20,7 @@ static AR: LazyLock<Bundle> =
 static PSEUDO: LazyLock<Bundle> = LazyLock::new(|| EN.accented());
 
 impl Bundle {
-    /// The bundle of a language tag; English when we do not have it.
+    /// Returns the bundle of a language tag, or English if it is not available.
     pub fn of(tag: &str) -> &'static Self {
         if tag.eq_ignore_ascii_case("en-XA") {
             return &PSEUDO;
@@ -91,7 +91,7 @@ fn unescaped(text: &str) -> String {
     plain
 }
 
-/// A text with accents on its letters and dots at its end; places for arguments stay.
+/// Accents the letters of a text and pads it with dots, keeping its placeholders.
 fn accented(text: &str) -> String {
     let mut depth = 0_u32;
     let mut letters: String = text

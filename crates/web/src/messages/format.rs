@@ -7,22 +7,23 @@ use std::borrow::Cow;
 
 type Escape<'a> = &'a dyn Fn(&str) -> String;
 
-/// Bytes of arguments after which places are shown as they are: a realm's text may ask for a long one without end.
+/// The total bytes of arguments after which placeholders are no longer filled. A realm's text could otherwise repeat a
+/// long argument without limit.
 const MAX_FILLED: usize = 1024 * 1024;
 
-/// What is written so far.
+/// The output so far.
 struct Out {
     text: String,
-    /// Bytes of the arguments that were read for it.
+    /// The total bytes of the arguments that were substituted.
     filled: usize,
 }
 
-/// Whether a text has no places and no apostrophes: it says itself, whatever the arguments.
+/// Whether a text has no placeholders or apostrophes, so that it needs no formatting.
 pub(super) fn is_literal(text: &str) -> bool {
     !text.bytes().any(|byte| matches!(byte, b'{' | b'\''))
 }
 
-/// Fills the places of a text. `plain` is applied to the text's own parts, `argument` to what is filled in.
+/// Fills the placeholders of a text. `plain` is applied to its literal parts, and `argument` to substituted values.
 pub(super) fn format<'a>(text: &'a str, arguments: &[&str], plain: Escape, argument: Escape) -> Cow<'a, str> {
     let mut out = Out { text: String::with_capacity(text.len() + 32), filled: 0 };
     fill(text, arguments, plain, argument, &mut out, 0);
@@ -65,7 +66,7 @@ fn fill(text: &str, arguments: &[&str], plain: Escape, argument: Escape, out: &m
     out.text.push_str(&plain(&literal));
 }
 
-/// Where the `{` are that nothing closes, the last first. Seeking the end of each would take quadratic time.
+/// Returns the positions of unclosed `{`, last first. Searching for the end of each would take quadratic time.
 fn unclosed(text: &str) -> Vec<usize> {
     let (mut found, mut closing) = (Vec::new(), 0_usize);
     for (at, byte) in text.bytes().enumerate().rev() {
@@ -79,7 +80,7 @@ fn unclosed(text: &str) -> Vec<usize> {
     found
 }
 
-/// Splits what follows a `{` into the place and the text after its `}`.
+/// Splits the text after a `{` into the placeholder and the text after its `}`.
 fn place(text: &str) -> Option<(&str, &str)> {
     let mut depth = 0_u32;
     for (at, letter) in text.char_indices() {
@@ -103,7 +104,7 @@ fn put(inside: &str, arguments: &[&str], plain: Escape, argument: Escape, out: &
     };
     out.filled += value.len();
     match (parts.next().map(str::trim), parts.next()) {
-        // A choice may hold places itself; three levels are more than any bundle has.
+        // A choice may contain placeholders; three levels are more than any bundle has.
         (Some("choice"), Some(choices)) if depth < 3 => {
             fill(choose(choices, value), arguments, plain, argument, out, depth + 1);
         }

@@ -1,8 +1,8 @@
-//! The authorization request (RFC 6749 section 4.1.1, OpenID Connect Core 3.1.2.1), read but not judged.
+//! Parses the authorization request (RFC 6749 section 4.1.1, OpenID Connect Core 3.1.2.1) without validating it.
 
 use super::{Params, Prompt};
 
-/// What a client asks for through a browser. Values are as they came; over-long ones count as absent.
+/// The parameters of an authorization request, as received. Over-long values count as absent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are the parameters of the specifications by name")]
 pub struct AuthorizationRequest {
@@ -14,7 +14,7 @@ pub struct AuthorizationRequest {
     pub state: Option<String>,
     pub nonce: Option<String>,
     pub prompt: Prompt,
-    /// Seconds in 32 bits; may be negative.
+    /// Seconds, as a 32-bit integer that may be negative.
     pub max_age: Option<i64>,
     pub login_hint: Option<String>,
     pub id_token_hint: Option<String>,
@@ -27,31 +27,31 @@ pub struct AuthorizationRequest {
     pub dpop_jkt: Option<String>,
     pub kc_action: Option<String>,
     pub kc_idp_hint: Option<String>,
-    /// Whether a request object asked for another response type than the parameters around it.
+    /// Whether the request object and the outer parameters have different response types.
     pub contradicts: bool,
-    /// Whether the client sent it itself (RFC 9126); nobody can say so in a parameter.
+    /// Whether the request was pushed (RFC 9126). No parameter can set this.
     pub pushed: bool,
-    /// Whether any parameter came twice; then the first values stand here.
+    /// Whether any parameter was repeated, in which case the fields hold the first values.
     pub duplicated: bool,
 }
 
-/// A request that cannot be read: the client is not known for sure, so nobody may be redirected.
+/// An unparsable request. The client is not known for certain, so the error must not be redirected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
-    /// `client_id` is absent or comes twice.
+    /// `client_id` is absent or repeated.
     #[error("client_id is absent or comes twice")]
     ClientId,
-    /// `max_age` is not a whole number of 32 bits.
+    /// `max_age` is not a 32-bit integer.
     #[error("max_age is not a whole number of 32 bits")]
     MaxAge,
 }
 
 impl AuthorizationRequest {
-    /// Which client asks: exactly one `client_id`, which may be empty.
+    /// Returns the single `client_id`, which may be empty.
     ///
     /// # Errors
     ///
-    /// It is absent or comes twice.
+    /// It is absent or repeated.
     pub fn client_id(params: &Params) -> Result<&str, Unreadable> {
         params.get("client_id").filter(|_| !params.is_duplicated("client_id")).ok_or(Unreadable::ClientId)
     }
@@ -80,7 +80,7 @@ impl AuthorizationRequest {
             ui_locales: text("ui_locales"),
             acr_values: text("acr_values"),
             claims: text("claims"),
-            // An empty one is one that is wrong.
+            // An empty value is invalid rather than absent.
             resource: params.get("resource").map(str::to_owned),
             code_challenge: text("code_challenge"),
             code_challenge_method: text("code_challenge_method"),

@@ -1,14 +1,14 @@
-//! The answer to an authorization request: fields in a query, a fragment or a form (RFC 6749 section 4.1.2).
+//! The authorization response: fields in a query, a fragment or a form (RFC 6749 section 4.1.2).
 
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::ResponseMode;
 
-/// Fields of an answer in the order in which they are sent.
+/// The fields of a response, in the order in which they are sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ResponseFields(pub Vec<(&'static str, String)>);
 
-/// What stays as it is in a form-urlencoded value.
+/// The characters to escape in a form-urlencoded value.
 const FORM: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'*');
 
 impl ResponseFields {
@@ -28,10 +28,10 @@ impl ResponseFields {
         }
     }
 
-    /// The redirect URI with the fields in its query or fragment. A form's address is the URI alone.
+    /// Returns the redirect URI with the fields in its query or fragment. For a form post, returns the URI alone.
     ///
-    /// Letters beyond ASCII are escaped. As in Keycloak, the URI's own fragment is kept and fields for the fragment
-    /// follow it after `&`; only a signed response replaces it.
+    /// Non-ASCII characters are escaped. As in Keycloak, the URI's own fragment is kept and fragment fields follow it
+    /// after `&`; only a signed response replaces it.
     pub fn address(&self, redirect_uri: &str, mode: ResponseMode) -> String {
         let escaped = std::borrow::Cow::from(utf8_percent_encode(redirect_uri, CONTROLS));
         match escaped.split_once('#') {

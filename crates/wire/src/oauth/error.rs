@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// The `error` of a protocol's answer.
+/// The `error` of a protocol response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(missing_docs, reason = "the variants are the codes of the RFCs by name")]
 pub enum ErrorCode {
@@ -34,7 +34,7 @@ pub enum ErrorCode {
 }
 
 impl ErrorCode {
-    /// The code as it stands in messages.
+    /// Returns the code as it is sent.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::AccessDenied => "access_denied",
@@ -69,15 +69,15 @@ impl ErrorCode {
 /// The JSON body of an error: `{"error":…,"error_description":…}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ErrorBody<'a> {
-    /// Code, or a sentence where Keycloak sends one.
+    /// The error code, or a message where Keycloak sends one.
     pub error: &'a str,
-    /// A sentence for the client's developer.
+    /// A description for the client's developer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error_description: Option<&'a str>,
 }
 
 impl<'a> ErrorBody<'a> {
-    /// A code with its sentence.
+    /// Creates a body with a description.
     pub fn new(code: ErrorCode, description: &'a str) -> Self {
         Self { error: code.as_str(), error_description: Some(description) }
     }

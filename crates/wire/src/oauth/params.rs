@@ -1,25 +1,25 @@
-//! The parameters of a request as they came: a name may stand in it more than once.
+//! The parameters of a request as received, in which a name may be repeated.
 //!
-//! Which of two values was meant nobody can say, and two programs that guess differently are an attack
-//! (parameter pollution), so the reader of a message asks [`Params::has_duplicates`] before anything else.
+//! Components that pick different values of a repeated parameter are open to parameter pollution, so a parser checks
+//! [`Params::has_duplicates`] first.
 
-/// Longer values of standard parameters are dropped in silence, as Keycloak does.
+/// The maximum length of a standard parameter. Longer values are silently dropped, as in Keycloak.
 pub const MAX_VALUE: usize = 4000;
 
 /// A longer `login_hint` is dropped.
 pub const MAX_LOGIN_HINT: usize = 255;
 
-/// Parameters in the order they came; may repeat.
+/// The parameters in their received order, including duplicates.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Params(Vec<(String, String)>);
 
 impl Params {
-    /// Takes decoded pairs.
+    /// Wraps decoded pairs.
     pub fn new(pairs: Vec<(String, String)>) -> Self {
         Self(pairs)
     }
 
-    /// The first value of that name, empty ones included.
+    /// Returns the first value of a parameter, even if it is empty.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
@@ -32,17 +32,17 @@ impl Params {
         self.get(name).filter(|value| value.len() <= limit || value.chars().count() <= limit)
     }
 
-    /// Whether any name comes twice.
+    /// Whether any name is repeated.
     pub fn has_duplicates(&self) -> bool {
         self.0.iter().enumerate().any(|(at, (name, _))| self.0[..at].iter().any(|(other, _)| other == name))
     }
 
-    /// Whether this name comes twice.
+    /// Whether this name is repeated.
     pub fn is_duplicated(&self, name: &str) -> bool {
         self.0.iter().filter(|(key, _)| key == name).count() > 1
     }
 
-    /// Whether there is nothing at all.
+    /// Whether there are no parameters.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

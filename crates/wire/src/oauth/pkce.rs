@@ -1,6 +1,6 @@
 //! Proof Key for Code Exchange (RFC 7636).
 
-/// How a challenge was made from its verifier.
+/// A `code_challenge_method`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Method {
     /// The challenge is the verifier.
@@ -11,7 +11,7 @@ pub enum Method {
 }
 
 impl Method {
-    /// The method of that name.
+    /// Parses a method.
     pub fn parse(text: &str) -> Option<Self> {
         match text {
             "plain" => Some(Self::Plain),

@@ -1,21 +1,21 @@
-//! The parameter `prompt` (OpenID Connect Core 3.1.2.1): how much the person may be, or must be, asked.
+//! The `prompt` parameter (OpenID Connect Core 3.1.2.1), which controls user interaction.
 
-/// What an authorization request says about asking the person; unknown words are ignored, as Keycloak does.
+/// The values of `prompt`. Unknown values are ignored, as in Keycloak.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "the words of the parameter combine freely")]
+#[expect(clippy::struct_excessive_bools, reason = "the parameter's values combine freely")]
 pub struct Prompt {
-    /// Nobody may be asked anything.
+    /// No user interaction is allowed.
     pub none: bool,
-    /// The person must prove again who it is.
+    /// The user must authenticate again.
     pub login: bool,
-    /// Consent must be asked again.
+    /// The user must consent again.
     pub consent: bool,
-    /// The person wants a new account.
+    /// The user wants to register.
     pub create: bool,
 }
 
 impl Prompt {
-    /// Reads the words of the parameter.
+    /// Parses the parameter.
     pub fn parse(text: &str) -> Self {
         let mut prompt = Self::default();
         for word in text.split(' ') {

@@ -1,11 +1,10 @@
-//! Which redirect URIs a client may name (RFC 6749 section 3.1.2.2), by Keycloak's patterns.
+//! Matches redirect URIs (RFC 6749 section 3.1.2.2) against a client's patterns, with Keycloak's syntax.
 //!
-//! A pattern is a whole URI, or a prefix when it ends in `*`; one that starts with `/` stands below the client's
-//! root URL. The URI is compared as text, exactly as it will be sent to the browser: no normalising, for every
-//! normaliser differs from some browser. What text comparison cannot see is refused before it: user
-//! information and encoded or incomplete hosts (`https://good@evil`, `https://good.evil`), dot segments however
-//! often they are encoded and whatever parameters they have, backslashes, escapes that are none, and schemes that
-//! run script.
+//! A pattern is a whole URI, or a prefix if it ends in `*`; one that starts with `/` is relative to the client's root
+//! URL. The URI is compared as text, exactly as it will be sent to the browser, because every normalizer differs from
+//! some browser. Tricks that a text comparison cannot detect are rejected first: user information and encoded or
+//! incomplete hosts (`https://good@evil`, `https://good.evil`), dot segments at any encoding depth and with any
+//! parameters, backslashes, malformed escapes, and schemes that run script.
 //!
 //! As in Keycloak, a URI that matches a wildcard may have a fragment, where single-page applications keep their routes.
 
@@ -30,10 +29,10 @@ const NOT_IN_PATHS: &AsciiSet = &CONTROLS
     .add(b'|')
     .add(b'}');
 
-/// Schemes whose URIs are programs or documents, never a place to go back to; refused even if registered.
+/// The schemes whose URIs are scripts or documents rather than destinations. They are rejected even if registered.
 const REFUSED_SCHEMES: [&str; 6] = ["javascript", "data", "vbscript", "blob", "file", "about"];
 
-/// A path that still changes after so many decodings is an attack on somebody's decoder.
+/// The maximum number of percent-decodings. A path that still changes after that many is an attack on some decoder.
 const MAX_DECODINGS: usize = 5;
 
 /// The redirect URIs of one client.
@@ -41,7 +40,7 @@ const MAX_DECODINGS: usize = 5;
 pub struct RedirectUris<'a> {
     /// Its registered patterns.
     pub patterns: &'a [String],
-    /// What relative patterns stand below; see [`resolve_root_url`].
+    /// The base of relative patterns; see [`resolve_root_url`].
     pub root_url: &'a str,
 }
 
@@ -73,14 +72,14 @@ impl RedirectUris<'_> {
                 || portless.as_deref().is_some_and(|uri| matches(pattern, uri, &parts))
         };
         self.resolved().filter(counts).any(|pattern| {
-            // Browsers send a blank or an accent percent-encoded (RFC 3987 section 3.1).
+            // Browsers percent-encode spaces and accented letters (RFC 3987 section 3.1).
             let encoded = Cow::from(utf8_percent_encode(&pattern, NOT_IN_PATHS));
             is_match(&pattern) || (encoded != pattern && is_match(&encoded))
         })
     }
 
-    /// The one URI that a request without `redirect_uri` means: there must be one pattern, and a wildcard is
-    /// cut off it.
+    /// Returns the default URI for a request without `redirect_uri`. There must be exactly one pattern, and its
+    /// wildcard is removed.
     pub fn only(&self) -> Option<String> {
         let [_] = self.patterns else { return None };
         let pattern = self.resolved().next()?;
@@ -96,7 +95,7 @@ impl RedirectUris<'_> {
         })
     }
 
-    /// The origins of the patterns that are web addresses, each once: what `+` among web origins means.
+    /// Returns the distinct origins of the http and https patterns, which is the meaning of `+` among web origins.
     pub fn origins(&self) -> Vec<String> {
         let mut origins = Vec::new();
         for origin in self.resolved().filter_map(|pattern| origin(&pattern).map(str::to_owned)) {
@@ -108,8 +107,8 @@ impl RedirectUris<'_> {
     }
 }
 
-/// The URL that a client's relative addresses stand below: its root URL with Keycloak's placeholders
-/// `${authBaseUrl}` and `${authAdminUrl}` filled in, or the server's origin.
+/// Returns the base of a client's relative URLs: its root URL with Keycloak's `${authBaseUrl}` and `${authAdminUrl}`
+/// expanded, or the server's origin.
 pub fn resolve_root_url(root_url: Option<&str>, server: &str) -> String {
     let server = server.trim_end_matches('/');
     match root_url.filter(|url| !url.is_empty()) {
@@ -122,8 +121,8 @@ pub fn resolve_root_url(root_url: Option<&str>, server: &str) -> String {
     }
 }
 
-/// Where a client lives: its base URL, below its root URL if it is a path; without one the root URL. `None` if it
-/// says neither, or nothing that a browser may be sent to.
+/// Returns a client's home URL: its base URL, resolved against its root URL if it is a path, or else the root URL.
+/// `None` if it has neither or the result is unsafe.
 pub fn home(root_url: Option<&str>, base_url: Option<&str>, server: &str) -> Option<String> {
     let home = match base_url.filter(|url| !url.is_empty()) {
         Some(path) if path.starts_with('/') => format!("{}{path}", resolve_root_url(root_url, server)),
@@ -133,14 +132,14 @@ pub fn home(root_url: Option<&str>, base_url: Option<&str>, server: &str) -> Opt
     origin(&home).is_some().then_some(home)
 }
 
-/// The origin of a web address, `scheme://host[:port]`, as it is written.
+/// Returns the origin of an http or https URL, `scheme://host[:port]`, as it is written.
 pub fn origin(url: &str) -> Option<&str> {
     let scheme = ["https://", "http://"].into_iter().find(|scheme| url.starts_with(scheme))?;
     let end = url[scheme.len()..].find(['/', '?', '#']).map_or(url.len(), |at| scheme.len() + at);
     Some(&url[..end]).filter(|origin| origin.len() > scheme.len())
 }
 
-/// Names that an answer brings; a client that finds one twice may believe the wrong one.
+/// The parameter names of a response. A client that sees one twice may use the wrong value.
 const ANSWERS: [&str; 13] = [
     "code",
     "state",
@@ -169,19 +168,19 @@ fn has_response_parameter(uri: &str) -> bool {
         .any(|name| ANSWERS.iter().any(|answer| name.eq_ignore_ascii_case(answer)))
 }
 
-/// Whether text may stand in an address. Letters beyond ASCII may: they are escaped on the way out (RFC 3987 section 3.1).
+/// Whether text is allowed in a URL. Non-ASCII letters are, because they are escaped on output (RFC 3987 section 3.1).
 fn is_writable(text: &str) -> bool {
     let is_odd =
         |letter: char| letter.is_control() || letter.is_whitespace() || "\\#\"<>^`{|}".contains(letter);
     !text.contains(is_odd) && super::is_well_escaped(text)
 }
 
-/// A URI cut at its joints; only a URI without any of the known tricks has parts.
+/// The components of a URI. Parsing fails for a URI with any of the known tricks.
 struct Parts<'a> {
     scheme: &'a str,
     /// Host and port; `None` without `//`.
     authority: Option<&'a str>,
-    /// Up to the query.
+    /// The path, up to the query.
     path: &'a str,
 }
 
@@ -205,7 +204,7 @@ impl<'a> Parts<'a> {
             }
             None => (None, rest),
         };
-        // `https:host` and `https://user@host` are read differently by different programs; so is a host in other letters.
+        // Parsers disagree about `https:host`, `https://user@host` and non-ASCII hosts.
         let web = scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https");
         if authority.is_some_and(|authority| authority.contains(['@', '%']) || !authority.is_ascii())
             || (web
@@ -220,8 +219,8 @@ impl<'a> Parts<'a> {
         Some(Self { scheme, authority, path })
     }
 
-    /// The URI without its port, if it is one of a native application that listens on its own machine
-    /// (RFC 8252 section 7.3): any port of the same literal host, over http.
+    /// Returns the URI without its port if it is a native application's loopback URI (RFC 8252 section 7.3), which may
+    /// use any port of the same literal host over http.
     fn without_loopback_port(&self, uri: &str) -> Option<String> {
         let (host, port) = self.authority?.rsplit_once(':')?;
         let loopback = ["localhost", "127.0.0.1", "[::1]"].contains(&host);
@@ -230,13 +229,13 @@ impl<'a> Parts<'a> {
             .then(|| uri.replacen(&format!("{host}:{port}"), host, 1))
     }
 
-    /// Whether the path stays where it says: no dot segments, not even with path parameters, and no backslashes,
-    /// not even behind several layers of encoding.
+    /// Whether the path is free of traversal: no dot segments, even with path parameters, and no backslashes, at any
+    /// encoding depth.
     fn is_plain(&self) -> bool {
         let mut path = self.path.to_owned();
         for _ in 0..MAX_DECODINGS {
             let odd = path.bytes().any(|byte| byte < b' ' || b"\\\x7f".contains(&byte));
-            // Some servers cut parameters off before they look for dots.
+            // Some servers strip parameters before they resolve dot segments.
             let mut names = path.split('/').filter_map(|segment| segment.split(';').next());
             if odd || names.any(|name| name == "." || name == "..") {
                 return false;
@@ -265,7 +264,7 @@ fn matches(pattern: &str, uri: &str, parts: &Parts<'_>) -> bool {
     }
 }
 
-/// Whether the star of a pattern leaves the host alone: `https://shop.example*` must not match
+/// Whether a pattern's wildcard leaves the host intact: `https://shop.example*` must not match
 /// `https://shop.example.evil`. A port may follow a whole host.
 fn is_host_whole(prefix: &str, rest: &str) -> bool {
     let Some((_, after)) = prefix.split_once("://") else { return true };

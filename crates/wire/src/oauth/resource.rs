@@ -1,4 +1,4 @@
-//! Resource indicators (RFC 8707 section 2): where a client will take its token.
+//! Resource indicators (RFC 8707 section 2), which name where a client will use its token.
 
 /// Whether a value may name a resource: a URN, or an absolute URI with a host, in either case without query and
 /// fragment.

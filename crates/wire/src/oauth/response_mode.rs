@@ -3,7 +3,7 @@
 
 use super::ResponseType;
 
-/// How the answer of an authorization request travels back.
+/// The way in which an authorization response is delivered.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ResponseMode {
     /// In the query of the redirect URI.
@@ -22,12 +22,12 @@ pub enum ResponseMode {
 }
 
 impl ResponseMode {
-    /// Every mode, in the order of the discovery document; there `jwt` follows, which stands for one of them.
+    /// All modes, in the order of the discovery document. There they are followed by `jwt`, an alias for one of them.
     pub const ALL: [Self; 6] =
         [Self::Query, Self::Fragment, Self::FormPost, Self::QueryJwt, Self::FragmentJwt, Self::FormPostJwt];
 
-    /// Reads the parameter; absent, or a mere `jwt`, it follows from the response type. `None` for an unknown or empty
-    /// value.
+    /// Parses the parameter. If it is absent or just `jwt`, the mode follows from the response type. `None` for an
+    /// unknown or empty value.
     pub fn parse(text: Option<&str>, kind: ResponseType) -> Option<Self> {
         match text {
             None if kind.is_front_channel() => Some(Self::Fragment),
@@ -37,7 +37,7 @@ impl ResponseMode {
         }
     }
 
-    /// The mode of that name.
+    /// Returns the mode with this name.
     pub fn named(text: &str) -> Option<Self> {
         if text == "jwt" {
             return Some(Self::QueryJwt);
@@ -45,7 +45,7 @@ impl ResponseMode {
         Self::ALL.into_iter().find(|mode| mode.as_str() == text)
     }
 
-    /// The name as it stands in requests.
+    /// Returns the parameter value.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Query => "query",
@@ -57,7 +57,7 @@ impl ResponseMode {
         }
     }
 
-    /// The name as it stands in Keycloak's events.
+    /// Returns the name in Keycloak's events.
     pub const fn event_word(self) -> &'static str {
         match self {
             Self::QueryJwt => "query_jwt",
@@ -67,12 +67,12 @@ impl ResponseMode {
         }
     }
 
-    /// Whether the answer is one signed field.
+    /// Whether the response is a single signed JWT.
     pub const fn is_signed(self) -> bool {
         matches!(self, Self::QueryJwt | Self::FragmentJwt | Self::FormPostJwt)
     }
 
-    /// The way that it takes, signed or not.
+    /// Returns the corresponding unsigned mode.
     #[must_use]
     pub const fn way(self) -> Self {
         match self {

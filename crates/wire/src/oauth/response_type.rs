@@ -1,14 +1,14 @@
-//! The parameter `response_type`: a set of words; order and repetition do not matter.
+//! The `response_type` parameter: a set of values whose order and repetition do not matter.
 
 use std::fmt;
 
-/// What the front channel is asked to bring back.
+/// The values that the authorization response must contain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "the words of the parameter combine freely")]
+#[expect(clippy::struct_excessive_bools, reason = "the parameter's values combine freely")]
 pub struct ResponseType {
     /// An authorization code.
     pub code: bool,
-    /// Nothing but the proof that somebody signed in.
+    /// Nothing except confirmation of the login.
     pub none: bool,
     /// An ID token in the redirect.
     pub id_token: bool,
@@ -17,7 +17,7 @@ pub struct ResponseType {
 }
 
 impl ResponseType {
-    /// Reads the words; `None` for an unknown word, an empty value, or `none` beside another.
+    /// Parses the parameter; `None` for an unknown value, an empty parameter, or `none` with another value.
     pub fn parse(text: &str) -> Option<Self> {
         let mut kind = Self::default();
         for word in text.split(' ').filter(|word| !word.is_empty()) {
@@ -39,7 +39,7 @@ impl ResponseType {
     }
 }
 
-/// The words as Keycloak orders them.
+/// Formats the values in Keycloak's order.
 impl fmt::Display for ResponseType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let words =

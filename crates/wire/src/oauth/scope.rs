@@ -1,25 +1,25 @@
-//! Scope values (RFC 6749 section 3.3): words with one blank between.
+//! The `scope` parameter (RFC 6749 section 3.3): values separated by single spaces.
 
-/// The word that makes a request one of OpenID Connect.
+/// The value that marks an OpenID Connect request.
 pub const OPENID: &str = "openid";
 
-/// The word that asks for an offline session.
+/// The value that requests an offline session.
 pub const OFFLINE_ACCESS: &str = "offline_access";
 
-/// The words of a scope value. Blanks at its end count for nothing; an empty value and blanks in a row, which the
-/// grammar does not know, have an empty word, which names no scope.
+/// Splits a scope, ignoring trailing spaces. An empty scope and consecutive spaces, which the grammar forbids, yield an
+/// empty value that names no scope.
 pub fn words(scope: &str) -> impl Iterator<Item = &str> {
     let words = scope.trim_end_matches(' ');
     let is_blank = words.is_empty() && !scope.is_empty();
     words.split(' ').filter(move |_| !is_blank)
 }
 
-/// Whether the value holds that word.
+/// Whether the scope contains this value.
 pub fn contains(scope: &str, word: &str) -> bool {
     scope.split(' ').any(|one| one == word)
 }
 
-/// Whether the value asks for OpenID Connect.
+/// Whether the scope requests OpenID Connect.
 pub fn is_openid(scope: Option<&str>) -> bool {
     scope.is_some_and(|scope| contains(scope, OPENID))
 }

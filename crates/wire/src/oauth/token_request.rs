@@ -1,4 +1,4 @@
-//! The token request (RFC 6749 section 3.2): which grant, and what it brings.
+//! The token request (RFC 6749 section 3.2) and its grant type.
 
 use super::Params;
 
@@ -25,12 +25,12 @@ impl GrantType {
         Self::TokenExchange,
     ];
 
-    /// The grant of that name.
+    /// Parses a grant type.
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|grant| grant.as_str() == text)
     }
 
-    /// The name as it stands in requests.
+    /// Returns the parameter value.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::AuthorizationCode => "authorization_code",
@@ -42,7 +42,7 @@ impl GrantType {
         }
     }
 
-    /// The two letters that name the grant in the `jti` of access tokens.
+    /// Returns the grant's two-letter code in the `jti` of access tokens.
     pub const fn letters(self) -> &'static str {
         match self {
             Self::AuthorizationCode => "ac",
@@ -55,21 +55,21 @@ impl GrantType {
     }
 }
 
-/// Why a token request is refused before anybody is asked who sends it.
+/// A malformed token request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
     /// There is no `grant_type` at all.
     #[error("Missing form parameter: grant_type")]
     GrantTypeMissing,
-    /// A grant that is not served.
+    /// The grant type is not supported.
     #[error("Unsupported grant_type")]
     GrantTypeUnsupported,
-    /// Some parameter comes twice.
+    /// A parameter is repeated.
     #[error("duplicated parameter")]
     Duplicated,
 }
 
-/// Reads which grant is asked for. In this order: present, served.
+/// Returns the requested grant type, checking first that it is present and then that it is supported.
 ///
 /// # Errors
 ///
@@ -79,10 +79,10 @@ pub fn grant_type(params: &Params) -> Result<GrantType, Unreadable> {
     GrantType::parse(grant).ok_or(Unreadable::GrantTypeUnsupported)
 }
 
-/// Refuses a request that says something twice (RFC 6749 §3.2).
+/// Rejects a request with a repeated parameter (RFC 6749 §3.2).
 ///
-/// One half of the system must not read one value and the other half another. Keycloak looks at it when the client is
-/// known. Only an exchange names several resources and audiences (RFC 8693 section 2.1).
+/// This prevents parameter pollution. Keycloak checks it after client authentication. Only a token exchange may repeat
+/// `resource` and `audience` (RFC 8693 section 2.1).
 ///
 /// # Errors
 ///

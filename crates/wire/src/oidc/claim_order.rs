@@ -1,10 +1,11 @@
-//! The order in which a token's free claims are written.
+//! The order in which a token's custom claims are written.
 //!
-//! Keycloak keeps them in a hash map of the Java library, whose order depends on the names alone. JSON gives
-//! no meaning to order, but people compare tokens by eye and tests compare them by text, so ours come in the
-//! same order: by bucket of the name's hash, and within a bucket as they were put in.
+//! Keycloak keeps them in a Java `HashMap`, whose order depends only on the names. Order has no meaning in JSON, but
+//! people and tests compare tokens as text, so ours use the same order: by the bucket of the name's hash, and by
+//! insertion within a bucket.
 
-/// So many entries are sorted without allocating: every token has several lists, and nearly all are that short.
+/// The maximum number of entries that are sorted without allocating. Every token has several lists, and nearly all are
+/// this short.
 const FEW: usize = 16;
 
 /// Sorts entries by the bucket that their name falls into. Stable.
@@ -31,7 +32,7 @@ pub fn sort<T>(entries: &mut [T], name: impl Fn(&T) -> &str) {
     }
 }
 
-/// Size of the table that holds so many entries: 16, doubled whenever it is more than three quarters full.
+/// Returns the table size for this many entries: 16, doubled whenever it is more than three quarters full.
 fn buckets(entries: usize) -> u32 {
     let mut size = 16_u32;
     while entries > size as usize / 4 * 3 && size < 1 << 30 {
@@ -40,10 +41,11 @@ fn buckets(entries: usize) -> u32 {
     size
 }
 
-/// The name's hash: each UTF-16 unit added to 31 times what came before, high bits folded onto low ones.
+/// Returns the name's hash as in Java: a base-31 polynomial of its UTF-16 units, with the high bits folded onto the low
+/// ones.
 fn spread(name: &str) -> u32 {
     let add = |hash: u32, unit: u16| hash.wrapping_mul(31).wrapping_add(u32::from(unit));
-    // Of ASCII the units are the bytes.
+    // For ASCII, the UTF-16 units equal the bytes.
     let hash = if name.is_ascii() {
         name.bytes().map(u16::from).fold(0, add)
     } else {

@@ -1,8 +1,7 @@
-//! The claims of a token as they are written: one order of names for every kind of token, the one in which
-//! Keycloak writes them.
+//! Serializes the claims of a token, in Keycloak's order for every kind of token.
 //!
-//! Claims are borrowed from realm, client, user and session wherever they can be, and serialise straight into
-//! text: no tree of JSON values is built on the way.
+//! Claims are borrowed from the realm, client, user and session where possible, and serialized directly without
+//! building a tree of JSON values.
 
 use std::borrow::Cow;
 
@@ -10,11 +9,10 @@ use serde::{Serialize, Serializer, ser::SerializeMap, ser::SerializeSeq};
 
 use super::claim_order;
 
-/// A text that is usually borrowed.
+/// A string that is usually borrowed.
 pub type Text<'a> = Cow<'a, str>;
 
-/// The claims of an access, ID, refresh or logout token, or of an introspection answer. Absent ones are not
-/// written.
+/// The claims of an access, ID, refresh or logout token, or of an introspection response. Absent claims are omitted.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[expect(missing_docs, reason = "the fields are the claims by name")]
 pub struct Claims<'a> {
@@ -41,17 +39,17 @@ pub struct Claims<'a> {
     /// The key that the token is bound to (RFC 7800).
     pub cnf: Option<Claim<'a>>,
     pub scope: Option<Text<'a>>,
-    /// What mappers add under names of their own.
+    /// The custom claims that mappers add.
     pub other: Object<'a>,
     /// `aud_x` of refresh tokens: the access token's audience.
     pub aud_x: Vec<Text<'a>>,
     pub prov: Option<Text<'a>>,
-    /// `req-aud` of refresh tokens: the audience that was asked for in an exchange.
+    /// `req-aud` of refresh tokens: the audience that a token exchange requested.
     pub req_aud: Vec<Text<'a>>,
     pub reuse_id: Option<Text<'a>>,
     /// `events` of logout tokens.
     pub events: Option<Object<'a>>,
-    /// Members of an introspection answer beside the claims, in their order.
+    /// The additional fields of an introspection response, in order.
     pub tail: Vec<(&'static str, Claim<'a>)>,
 }
 
@@ -60,7 +58,7 @@ pub struct Claims<'a> {
 pub enum Claim<'a> {
     /// A string.
     Text(Text<'a>),
-    /// A whole number.
+    /// An integer.
     Number(i64),
     /// `true` or `false`.
     Bool(bool),
@@ -68,16 +66,16 @@ pub enum Claim<'a> {
     List(Vec<Claim<'a>>),
     /// An object.
     Object(Object<'a>),
-    /// Anything that came as JSON.
+    /// Any JSON value.
     Json(serde_json::Value),
 }
 
-/// Claims by name; a name stands in it once. Written in [`claim_order`].
+/// Claims with unique names, written in [`claim_order`].
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Object<'a>(Vec<(Text<'a>, Claim<'a>)>);
 
 impl<'a> Object<'a> {
-    /// Sets a member, in place of one of the same name.
+    /// Sets a field, replacing one of the same name.
     pub fn put(&mut self, name: impl Into<Text<'a>>, claim: Claim<'a>) {
         let name = name.into();
         match self.0.iter_mut().find(|(known, _)| *known == name) {
@@ -86,7 +84,7 @@ impl<'a> Object<'a> {
         }
     }
 
-    /// Sets a member at a path of nested objects. A member on the way that is no object is replaced.
+    /// Sets a field at a path of nested objects. Intermediate values that are not objects are replaced.
     pub fn put_at(&mut self, path: impl IntoIterator<Item = impl Into<Text<'a>>>, claim: Claim<'a>) {
         let mut path = path.into_iter().map(Into::into).peekable();
         let mut object = self;
@@ -99,7 +97,7 @@ impl<'a> Object<'a> {
         }
     }
 
-    /// The member of that name as an object; made one if it is none.
+    /// Returns a field as an object, creating or replacing it if necessary.
     fn object(&mut self, name: Text<'a>) -> &mut Self {
         let at = self.0.iter().position(|(known, _)| *known == name).unwrap_or_else(|| {
             self.0.push((name, Claim::Object(Object::default())));
@@ -111,16 +109,16 @@ impl<'a> Object<'a> {
         }
         match member {
             Claim::Object(inner) => inner,
-            _ => unreachable!("the member was just made an object"),
+            _ => unreachable!("the field was just made an object"),
         }
     }
 
-    /// The member of that name.
+    /// Returns the field with this name.
     pub fn get(&self, name: &str) -> Option<&Claim<'a>> {
         self.0.iter().find(|(known, _)| known == name).map(|(_, claim)| claim)
     }
 
-    /// The member below nested objects; with one name, that of the name.
+    /// Returns the field at a path of nested objects.
     pub fn get_at(&self, path: &[String]) -> Option<&Claim<'a>> {
         match path {
             [] => None,
@@ -132,17 +130,17 @@ impl<'a> Object<'a> {
         }
     }
 
-    /// Puts all members of another object.
+    /// Sets all fields of another object.
     pub fn append(&mut self, other: Self) {
         other.0.into_iter().for_each(|(name, claim)| self.put(name, claim));
     }
 
-    /// Whether there is no member.
+    /// Whether there are no fields.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Writes the members but those that stand in the same object already.
+    /// Writes the fields, except those that the enclosing object already has.
     fn write<M: SerializeMap>(&self, map: &mut M, is_taken: impl Fn(&str) -> bool) -> Result<(), M::Error> {
         let mut members: Vec<_> = self.0.iter().filter(|(name, _)| !is_taken(name)).collect();
         claim_order::sort(&mut members, |(name, _)| name);
@@ -219,8 +217,7 @@ impl Serialize for RolesOfClients<'_> {
 }
 
 impl Claims<'_> {
-    /// Whether a member of that name is written besides the free claims. A name that stood twice would be read
-    /// differently by different readers.
+    /// Whether a standard claim with this name is written. Parsers disagree about duplicate names.
     fn writes(&self, name: &str) -> bool {
         match name {
             "allowed-origins" => self.allowed_origins.is_some(),

@@ -1,41 +1,41 @@
 //! The discovery document (OpenID Connect Discovery 1.0 section 3, RFC 8414 section 2).
 //!
-//! It lists what is served and nothing else; the order is Keycloak's.
+//! It lists only supported features, in Keycloak's order.
 
 use serde::Serialize;
 
 use crate::oauth::ResponseMode;
 use crate::oauth::token_request::GrantType;
 
-/// Ways in which a client may prove itself.
+/// The supported client authentication methods.
 pub const CLIENT_AUTHENTICATION: [&str; 4] =
     ["private_key_jwt", "client_secret_basic", "client_secret_post", "client_secret_jwt"];
 
-/// What a realm's document says beyond what is the same everywhere.
+/// The realm-specific values of a discovery document.
 #[derive(Clone, Debug)]
 pub struct Offer<'a> {
     /// The realm's issuer.
     pub issuer: &'a str,
-    /// Base of the addresses that browsers visit, `{url}/realms/{realm}`.
+    /// The base of the URLs that browsers visit, `{url}/realms/{realm}`.
     pub frontend: &'a str,
-    /// Base of the addresses that servers call.
+    /// The base of the URLs that servers call.
     pub backend: &'a str,
-    /// Signature algorithms that the server knows.
+    /// The supported signature algorithms.
     pub signing: &'a [&'a str],
-    /// Signature algorithms of proofs of possession.
+    /// The signature algorithms of `DPoP` proofs.
     pub proofs: &'a [&'a str],
-    /// `acr` values that the realm knows.
+    /// The realm's `acr` values.
     pub acr_values: &'a [&'a str],
     /// Client scopes, without `openid`.
     pub scopes: &'a [&'a str],
-    /// Whether a person may ask for a new account by `prompt=create`.
+    /// Whether `prompt=create` is supported.
     pub registration: bool,
 }
 
 /// The document.
 #[derive(Clone, Debug, Serialize)]
-#[expect(missing_docs, reason = "the fields are the members of the specifications by name")]
-#[expect(clippy::struct_excessive_bools, reason = "the specifications have so many switches")]
+#[expect(missing_docs, reason = "the fields are the metadata names of the specifications")]
+#[expect(clippy::struct_excessive_bools, reason = "the specifications define this many booleans")]
 pub struct Discovery<'a> {
     pub issuer: &'a str,
     pub authorization_endpoint: String,
@@ -82,7 +82,7 @@ pub struct Discovery<'a> {
     pub authorization_response_iss_parameter_supported: bool,
 }
 
-/// What the front channel may be asked for.
+/// The supported response types.
 const RESPONSE_TYPES: [&str; 8] = [
     "code",
     "none",
@@ -112,14 +112,14 @@ const CLAIMS: [&str; 14] = [
 ];
 
 impl<'a> Discovery<'a> {
-    /// The document of a realm.
+    /// Builds the document of a realm.
     pub fn new(offer: &Offer<'a>) -> Self {
         let browser = |path: &str| format!("{}/protocol/openid-connect/{path}", offer.frontend);
         let server = |path: &str| format!("{}/protocol/openid-connect/{path}", offer.backend);
         let mut prompts = vec!["none", "login", "consent"];
         prompts.extend(offer.registration.then_some("create"));
         let mut grants: Vec<&str> = GrantType::ALL.map(GrantType::as_str).into();
-        // A grant that the authorization endpoint makes (RFC 6749 section 4.2).
+        // The implicit grant is handled by the authorization endpoint (RFC 6749 section 4.2).
         grants.insert(2, "implicit");
         let with_none: Vec<&str> = offer.signing.iter().copied().chain(["none"]).collect();
         Self {

@@ -50,7 +50,7 @@ async fn keys(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
 
 async fn nodes(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
     let (r, client) = (&*it.realm, &*it.client);
-    // Nobody listens there, and the server says so.
+    // Nothing listens there, which the server reports.
     let listening = json!({ "clientId": "shop", "adminUrl": "http://127.0.0.1:1/" });
     let node = || body(json!({ "node": "127.0.0.1" }));
     changes! { admin;

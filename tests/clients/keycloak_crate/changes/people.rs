@@ -51,7 +51,7 @@ async fn mail(admin: &KeycloakAdmin, it: &Made, smtp: &Value) -> Result<()> {
     let r = &*it.realm;
     admin.realm_put(r, body(json!({ "smtpServer": smtp }))?).await?;
     admin.realm_users_with_user_id_reset_password_email_put(r, &it.user, None, None).await?;
-    // The letter of this test goes to whoever asks for it.
+    // The SMTP test email goes to the caller.
     let name = Some("admin".to_owned());
     let found = admin
         .realm_users_get(

@@ -1,5 +1,5 @@
-//! A node of hiqlite, as a peer of the benchmark: its cache over TLS, in files with the one of its settings under which
-//! what was acknowledged is synced, or without any.
+//! Runs a hiqlite node for comparison in the benchmark: its cache over TLS, either in files that are synced before a
+//! write is acknowledged, or without files.
 //!
 //! `bench-peer-hiqlite ID FOLDER PORT,PORT,… files|process`; see `crates/bench/src/cluster/replica.rs`.
 
@@ -37,7 +37,7 @@ async fn main() -> Result<()> {
         addr_api: format!("127.0.0.1:{}", ports.get(1).copied().unwrap_or_default()),
     });
     let config = NodeConfig {
-        node_id: id.parse().context("an id is a number")?,
+        node_id: id.parse().context("the node id must be a number")?,
         nodes: nodes.collect(),
         listen_addr_api: "127.0.0.1".into(),
         listen_addr_raft: "127.0.0.1".into(),
@@ -52,7 +52,7 @@ async fn main() -> Result<()> {
     };
     let client = hiqlite::start_node_with_cache::<Cache>(config).await?;
     client.wait_until_healthy_cache().await;
-    // A majority is one of three, not of those that have joined so far.
+    // Wait for a majority of all three nodes, not of those that have joined so far.
     while client.metrics_cache().await?.membership_config.voter_ids().count() < ports.len() / 2 {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
@@ -67,7 +67,7 @@ impl Replica for Hiqlite {
     }
 
     async fn write(&self, writer: usize) -> Result<()> {
-        // As long as a session's id.
+        // The key has the length of a session id.
         let key = format!("3f1c0a52-7a0d-4a6e-9c41-0d6b4d5f0a01-writer-{writer}");
         Ok(self.0.put(Cache, key, &"v".repeat(VALUE), None).await?)
     }

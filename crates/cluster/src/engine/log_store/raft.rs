@@ -1,4 +1,4 @@
-//! The log as openraft knows it.
+//! Implements openraft's log storage traits.
 
 use std::{fmt::Debug, io, ops::RangeBounds};
 

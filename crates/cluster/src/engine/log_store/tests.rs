@@ -15,7 +15,7 @@ use crate::{
     machine::{self, Body},
 };
 
-/// Bytes of an entry, some more: so few fill several files.
+/// The approximate size of an entry, large enough that a few fill several files.
 const LARGE: usize = 64 << 10;
 const ENTRIES: u64 = 200;
 
@@ -43,7 +43,7 @@ fn id(term: u64, index: u64) -> LogId {
     layout::LogId { term, leader: 1, index }.into()
 }
 
-/// An entry that says its index.
+/// Creates an entry that contains its index.
 fn entry(term: u64, index: u64) -> LogEntry {
     entry_of(LARGE, term, index)
 }
@@ -73,13 +73,13 @@ async fn append_one(log: &LogStore, entry: LogEntry) {
     done.await.unwrap().unwrap();
 }
 
-/// The one file of a log that is still small.
+/// Returns the only file of a small log.
 fn file(folder: &Folder) -> PathBuf {
     let files = std::fs::read_dir(&folder.0).unwrap().map(|entry| entry.unwrap().path());
     files.filter(|path| path.extension().is_some_and(|kind| kind == "wal")).max().unwrap()
 }
 
-/// How many entries are on disk alone.
+/// Counts the entries that are only on disk.
 fn stored(log: &LogStore) -> u64 {
     log.lock_inner().index.stored(&(..)).len() as u64
 }
@@ -136,7 +136,7 @@ async fn a_log_is_cut_at_both_ends_where_it_is_on_disk_alone() {
     assert_eq!(indexes(&log, ..).await, (5..12).collect::<Vec<_>>());
 }
 
-/// What a log has on disk after these writes, of entries of that size, and where each entry ends there.
+/// Performs the writes with entries of `size`, and returns the file's bytes and the end offset of each entry.
 async fn written(folder: &Folder, size: usize, writes: &[std::ops::Range<u64>]) -> (Vec<u8>, Vec<usize>) {
     let log = folder.open();
     for indexes in writes {
@@ -156,7 +156,7 @@ async fn written(folder: &Folder, size: usize, writes: &[std::ops::Range<u64>]) 
     (bytes, ends)
 }
 
-/// Opens a log of that one file, which must hold the first entries, as many as are wanted, and take another one.
+/// Opens a log from these file bytes, and asserts that it holds the first `kept` entries and accepts another.
 async fn goes_on(folder: &Folder, bytes: &[u8], (size, kept): (usize, u64), when: &str) {
     let path = file(folder);
     for left in std::fs::read_dir(&folder.0).unwrap() {
@@ -194,7 +194,7 @@ async fn whichever_sectors_of_a_write_a_loss_of_power_leaves_what_was_synced_bef
     const SECTOR: usize = 512;
     const SIZE: usize = 700;
     let folder = Folder::new();
-    // The last three are written together, and the power goes before they are synced.
+    // The last three are written together, and power fails before they are synced.
     let (whole, ends) = written(&folder, SIZE, &[0..2, 2..5]).await;
     let sectors = ends[1] / SECTOR..=ends[4] / SECTOR;
     let count = sectors.clone().count();

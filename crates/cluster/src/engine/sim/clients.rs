@@ -1,4 +1,4 @@
-//! What is asked of the group, and what its answers promise.
+//! Simulated clients, and the guarantees that their responses must satisfy.
 
 use std::{
     collections::BTreeMap,
@@ -24,13 +24,13 @@ use crate::{
     session::{Kind, Limits, Notes},
 };
 
-/// Things that may be taken once.
+/// The number of single-use keys.
 const THINGS: u64 = 200;
 
-/// What lies between an answer and its being written down here.
+/// The maximum delay between a response and its recording here.
 const HINDSIGHT: Duration = Duration::from_millis(1);
 
-/// What was answered.
+/// The record of responses.
 #[derive(Debug, Default)]
 pub(super) struct History {
     facts: Mutex<Facts>,
@@ -40,27 +40,27 @@ pub(super) struct History {
 
 #[derive(Debug, Default)]
 struct Facts {
-    /// What became of each thing that was asked for.
+    /// The state of each requested single-use key.
     things: BTreeMap<u64, Thing>,
-    /// Sessions whose start was answered and whose end was not asked for; since when.
+    /// Sessions whose start was acknowledged and whose end was not requested, with the time.
     live: BTreeMap<String, Instant>,
-    /// Sessions whose end was answered, and when.
+    /// Sessions whose end was acknowledged, with the time.
     ended: BTreeMap<String, Instant>,
     violation: Option<String>,
 }
 
-/// Sessions that stood and sessions that did not, each since when.
+/// Live and ended sessions, each with the time since which that holds.
 struct Sessions {
     live: BTreeMap<String, Instant>,
     ended: BTreeMap<String, Instant>,
 }
 
-/// Something that may be taken once.
+/// A single-use key.
 #[derive(Clone, Copy, Debug, Default)]
 struct Thing {
-    /// How often it was given away.
+    /// The number of times it was granted.
     given: u64,
-    /// Whether somebody asked for it and was never answered: he may have it.
+    /// Whether a request for it got no response and may have succeeded.
     is_unsure: bool,
 }
 
@@ -69,18 +69,18 @@ impl History {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// No more is asked.
+    /// Stops the clients.
     pub(super) fn stop(&self) {
         self.is_over.store(true, Ordering::Relaxed);
     }
 
-    /// Commands and reads that were answered.
+    /// Returns the number of commands and reads that got a response.
     pub(super) fn answered(&self) -> u64 {
         self.answered.load(Ordering::Relaxed)
     }
 
     /// # Errors
-    /// The first promise that was broken.
+    /// The first violated guarantee.
     pub(super) fn check(&self) -> Result<(), String> {
         self.lock().violation.clone().map_or(Ok(()), Err)
     }
@@ -90,11 +90,11 @@ impl History {
         Sessions { live: facts.live.clone(), ended: facts.ended.clone() }
     }
 
-    /// Once nobody asks any more: what was asked for and always answered was given to somebody. A command that was done
-    /// twice answers its own second time "taken".
+    /// Checks, after the clients stop, that every key whose requests all got a response was granted. A command that is
+    /// applied twice reports its own key as taken.
     ///
     /// # Errors
-    /// What nobody has.
+    /// The key that was never granted.
     fn check_things(&self) -> Result<(), String> {
         let facts = self.lock();
         let lost = facts.things.iter().find(|(_, thing)| thing.given == 0 && !thing.is_unsure);
@@ -106,7 +106,7 @@ impl History {
     }
 }
 
-/// Asks until it is told to stop.
+/// Sends requests until stopped.
 pub(super) async fn run(world: Arc<World>, history: Arc<History>) {
     while !history.is_over.load(Ordering::Relaxed) {
         tokio::time::sleep(world.dice.millis(1, 120)).await;
@@ -115,7 +115,7 @@ pub(super) async fn run(world: Arc<World>, history: Arc<History>) {
             0..4 => take(&world, &history, &node).await,
             4..8 => start(&world, &history, &node).await,
             8..12 => end(&world, &history, &node).await,
-            // Many at once, more than wait for an answer otherwise.
+            // A burst, larger than the usual number of commands in flight.
             12 => drop(join_all((0..16).map(|_| take(&world, &history, &node))).await),
             13 => look(&history, &node).await,
             _ => read(&world, &history, &node).await,
@@ -145,7 +145,7 @@ async fn ask(world: &World, history: &History, node: &Running, command: Command)
     }
 }
 
-/// A command, for the history.
+/// Describes a command for the history.
 fn name(command: &Command) -> String {
     match command {
         Command::TakeOnce { key, .. } => {
@@ -157,7 +157,7 @@ fn name(command: &Command) -> String {
     }
 }
 
-/// An answer, for the history.
+/// Describes an outcome for the history.
 fn said(outcome: &Outcome) -> &'static str {
     match outcome {
         Outcome::Taken(true) => "taken",
@@ -211,7 +211,7 @@ async fn end(world: &World, history: &History, node: &Running) {
         let mut facts = history.lock();
         let live: Vec<_> = facts.live.keys().cloned().collect();
         let Some(sid) = world.dice.pick(&live) else { return };
-        // From here on it may be there or not.
+        // From now on the session may or may not exist.
         facts.live.remove(&sid);
         sid
     };
@@ -231,7 +231,7 @@ async fn read(world: &World, history: &History, node: &Running) {
     compare(history, node, &facts);
 }
 
-/// A look without asking anybody: whoever says that it is current must know all that is older than its word may be.
+/// Reads locally. A node that claims to be current must reflect everything older than the contact timeout.
 async fn look(history: &History, node: &Running) {
     let mut facts = history.facts();
     if !node.proposer.informed().await {
@@ -249,13 +249,13 @@ fn compare(history: &History, node: &Running, facts: &Sessions) {
         history.blame(format!("tombstones win: {sid} was seen at node {} after its end", node.proposer.id));
     }
     let lost = facts.live.keys().find(|sid| view.session(sid, Kind::Online).is_none());
-    // Meanwhile somebody may have asked for its end.
+    // A client may have requested its end in the meantime.
     if let Some(sid) = lost.filter(|sid| history.lock().live.contains_key(*sid)) {
         history.blame(format!("acked never lost: {sid} was not seen at node {}", node.proposer.id));
     }
 }
 
-/// Waits until every node answers for everything, and all hold the same.
+/// Waits until every node serves reads and all hold the same state.
 pub(super) async fn settle(world: &World, history: &History) -> Result<(), String> {
     for node in world.running() {
         while node.proposer.read().await.is_err() {

@@ -1,11 +1,11 @@
-//! Chance that a seed decides.
+//! A seeded random number generator.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
-/// A source of chance; clones share it.
+/// A random number generator; clones share its state.
 #[derive(Clone, Debug)]
 pub(super) struct Dice(Arc<Mutex<u64>>);
 
@@ -22,22 +22,22 @@ impl Dice {
         state.wrapping_mul(0x2545_f491_4f6c_dd1d) >> 16
     }
 
-    /// Less than `bound`.
+    /// Returns a number below `bound`.
     pub(super) fn below(&self, bound: u64) -> u64 {
         self.next() % bound.max(1)
     }
 
-    /// True so many times in a hundred.
+    /// Returns true with a probability of `share` percent.
     pub(super) fn percent(&self, share: u64) -> bool {
         self.below(100) < share
     }
 
-    /// Between the two, in milliseconds.
+    /// Returns a duration between `from` and `to` milliseconds.
     pub(super) fn millis(&self, from: u64, to: u64) -> Duration {
         Duration::from_micros(1_000 * from + self.below(1_000 * (to - from) + 1))
     }
 
-    /// One of them.
+    /// Picks a random element.
     pub(super) fn pick<T: Clone>(&self, from: &[T]) -> Option<T> {
         let index = usize::try_from(self.below(from.len() as u64)).ok()?;
         from.get(index).cloned()

@@ -1,4 +1,4 @@
-//! A disk in memory: what is written is kept only after a sync, and a crash loses some or all of the rest.
+//! A simulated disk: writes are durable only after a sync, and a crash loses some or all of the rest.
 
 use std::{
     collections::VecDeque,
@@ -30,20 +30,20 @@ use crate::engine::{
     types::{LogEntry, LogId, Types, Vote},
 };
 
-/// How a disk syncs.
+/// The sync behavior of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Manner {
-    /// In a few milliseconds, seldom in more.
+    /// Syncs in a few milliseconds, rarely more.
     Quick,
-    /// As a disk that others use too.
+    /// Syncs like a disk shared with other workloads.
     Slow,
-    /// Half a second each time.
+    /// Takes half a second for each sync.
     Worn,
-    /// It says that it has synced before it has.
+    /// Acknowledges a sync before it is done.
     Lying,
 }
 
-/// What survives a crash.
+/// The data that survives a crash.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Disk(Arc<Mutex<Index>>);
 
@@ -54,7 +54,7 @@ pub(super) struct SimLog {
     pending: Arc<Pending>,
 }
 
-/// Written and not synced.
+/// Writes that are not yet synced.
 #[derive(Default)]
 struct Pending {
     writes: Mutex<VecDeque<(Vec<Record>, Option<Flushed>)>>,
@@ -82,7 +82,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Disk {
-    /// Starts a node on what the disk kept.
+    /// Starts a node from the disk's durable contents.
     pub(super) fn open(&self, dice: Dice, manner: Manner) -> (SimLog, Power) {
         let current = Arc::new(Mutex::new(lock(&self.0).clone()));
         let pending = Arc::<Pending>::default();
@@ -135,7 +135,7 @@ async fn sync(disk: Disk, pending: Arc<Pending>, dice: Dice, manner: Manner) {
 }
 
 impl Power {
-    /// Has every sync fail until the node is started anew.
+    /// Makes every sync fail until the node restarts.
     pub(super) fn break_disk(&self) {
         self.pending.is_broken.store(true, Ordering::Relaxed);
     }
@@ -144,7 +144,7 @@ impl Power {
         self.pending.is_broken.load(Ordering::Relaxed)
     }
 
-    /// Of what was written and not synced, a part from the front may have reached the disk; nothing, where that has broken.
+    /// Cuts the power. A prefix of the unsynced writes may reach the disk, unless the disk is broken.
     pub(super) fn cut(self, dice: &Dice) {
         self.syncs.abort();
         let mut writes = lock(&self.pending.writes);
@@ -169,7 +169,7 @@ impl SimLog {
         Ok(())
     }
 
-    /// All entries that are there.
+    /// Returns all entries.
     pub(super) fn entries(&self) -> Vec<Entry> {
         lock(&self.current).entries(&(..)).cloned().collect()
     }

@@ -1,10 +1,12 @@
-//! The group under faults, on simulated time: wires that drop, delay, double, reorder and are cut; disks that lose what
-//! was not synced, are slow, or break; nodes that crash and come back. Named invariants are checked after every step.
+//! Simulates a group under faults, on simulated time, and checks named invariants after every step.
 //!
-//! A seed fixes the faults and what is asked; openraft draws its election timeouts itself, so a seed that failed may
-//! hold the next time: what was done and answered is written to a file then. 300 seeds by default;
-//! `KEYRAFT_SEEDS=20000` for more, `KEYRAFT_MINUTES=30` for as many as that time allows, `KEYRAFT_FIRST_SEED` to begin
-//! elsewhere, `KEYRAFT_HISTORY` for the file's folder.
+//! The network drops, delays, duplicates, reorders and partitions. Disks lose unsynced writes, are slow or break. Nodes
+//! crash and restart.
+//!
+//! A seed determines the faults and requests. openraft picks its own election timeouts, so a failed seed may pass the
+//! next time; its history is therefore written to a file. The default is 300 seeds. Set `KEYRAFT_SEEDS=20000` for more,
+//! `KEYRAFT_MINUTES=30` for as many as fit in that time, `KEYRAFT_FIRST_SEED` for the first seed, and `KEYRAFT_HISTORY`
+//! for the file's folder.
 
 mod clients;
 mod dice;
@@ -26,16 +28,15 @@ use self::{clients::History, world::World};
 
 /// Faults per seed.
 const STEPS: u64 = 12;
-/// How long a group whose faults have ended may take to agree.
+/// The time a group may take to converge after the faults end.
 const RECOVERY: Duration = Duration::from_secs(30);
-/// How long a seed may take in all, on its own clock. A group that lost what it had promised may ask itself for it
-/// without end.
+/// The limit of simulated time per seed. A group that lost acknowledged entries may request them endlessly.
 const LIMIT: Duration = Duration::from_mins(2);
 
 /// Runs one seed.
 ///
 /// # Errors
-/// What did not hold.
+/// The violated invariant.
 async fn run(world: &Arc<World>) -> Result<u64, String> {
     for id in 1..=3 {
         world.start(id).await;
@@ -64,7 +65,7 @@ async fn run(world: &Arc<World>) -> Result<u64, String> {
     Ok(history.answered())
 }
 
-/// Writes down how a seed failed; where.
+/// Writes the history of a failed seed and returns the file's path.
 fn keep(seed: u64, what: &str, world: &World) -> PathBuf {
     let folder = std::env::var_os("KEYRAFT_HISTORY").map_or_else(std::env::temp_dir, PathBuf::from);
     let path = folder.join(format!("keyraft-seed-{seed}.txt"));
@@ -73,14 +74,14 @@ fn keep(seed: u64, what: &str, world: &World) -> PathBuf {
     path
 }
 
-/// How far a run went.
+/// The totals of a run.
 #[derive(Debug)]
 struct Ran {
     seeds: u64,
     answered: u64,
 }
 
-/// Runs seeds on simulated time until one fails, or until there is no more time for another.
+/// Runs seeds on simulated time until one fails or the time is up.
 fn run_all(seeds: Range<u64>, until: Option<Instant>, lies: bool) -> Result<Ran, String> {
     let (next, answered) = (AtomicU64::new(seeds.start), AtomicU64::new(0));
     let ran = AtomicU64::new(0);
@@ -134,7 +135,7 @@ fn whatever_happens_the_invariants_hold() {
     match ran {
         Ok(Ran { seeds, answered }) => {
             assert!(answered > 10 * seeds, "only {answered} commands were answered");
-            #[expect(clippy::print_stdout, reason = "a soak says how far it went")]
+            #[expect(clippy::print_stdout, reason = "a soak test reports its progress")]
             {
                 println!("{seeds} seeds from {first}, {answered} answers, no violation");
             }
@@ -143,7 +144,7 @@ fn whatever_happens_the_invariants_hold() {
     }
 }
 
-/// The suite must find a bug that was put in on purpose: disks that acknowledge before they have synced.
+/// The suite must detect an injected bug: disks that acknowledge before they sync.
 #[test]
 fn disks_that_lie_are_found_out() {
     let found = run_all(0..300, None, true);

@@ -1,4 +1,4 @@
-//! A network in memory: it delays, drops, doubles, reorders, and cuts one way or both.
+//! A simulated network that delays, drops, duplicates and reorders messages, and partitions one or both directions.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// All wires between all nodes.
+/// The links between all nodes.
 #[derive(Debug)]
 pub(super) struct Wires {
     dice: Dice,
@@ -28,19 +28,19 @@ pub(super) struct Wires {
 #[derive(Debug, Default)]
 struct State {
     nodes: BTreeMap<u64, Arc<dyn Serve>>,
-    /// From, to.
+    /// The partitioned links, as (from, to).
     cut: BTreeSet<(u64, u64)>,
     weather: Weather,
 }
 
-/// How bad the network is at present.
+/// The current fault rates of the network.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Weather {
-    /// Messages lost, in a hundred.
+    /// The percentage of messages that are lost.
     pub(super) drop: u64,
-    /// Messages that come twice, in a hundred.
+    /// The percentage of messages that are duplicated.
     pub(super) double: u64,
-    /// The longest way of a message in milliseconds; ways differ, so messages overtake each other.
+    /// The maximum delay in milliseconds. Delays vary, so messages are reordered.
     pub(super) delay: u64,
 }
 
@@ -73,7 +73,7 @@ impl Wires {
         self.lock().weather = weather;
     }
 
-    /// One way of one message; `None`: it was lost.
+    /// Simulates one direction of a message's trip; `None` if it is lost.
     async fn travel(&self, from: u64, to: u64) -> Option<()> {
         let weather = self.lock().weather;
         sleep(self.dice.millis(0, weather.delay.max(1))).await;
@@ -91,7 +91,7 @@ impl Wires {
     }
 }
 
-/// One node's end of the wires.
+/// One node's endpoint of the network.
 #[derive(Debug)]
 pub(super) struct SimTransport {
     pub(super) id: u64,
@@ -113,7 +113,7 @@ impl Transport for SimTransport {
         if wires.dice.percent(wires.lock().weather.double) {
             tokio::spawn(Arc::clone(&wires).deliver(from, to, request.clone()));
         }
-        // It travels whether or not anybody waits for it.
+        // The message is delivered even if the caller stops waiting.
         let (answer, answered) = oneshot::channel();
         tokio::spawn(async move {
             if let Some(response) = wires.deliver(from, to, request).await {

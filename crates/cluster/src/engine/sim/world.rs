@@ -1,4 +1,4 @@
-//! Nodes on simulated wires and disks, what is done to them, and what must hold after everything that is done.
+//! Nodes on a simulated network and disks, the faults injected into them, and the invariants checked after each fault.
 
 use std::{
     cell::Cell,
@@ -39,20 +39,20 @@ use crate::{
     time::{LeaderTime, System},
 };
 
-/// When every simulation begins: 2026-01-01, 09:00 UTC, in microseconds since 1970.
+/// The start of every simulation: 2026-01-01, 09:00 UTC, in microseconds since 1970.
 const MORNING_US: i64 = 1_767_258_000_000_000;
 
 thread_local! {
     static BEGUN: Cell<Option<Instant>> = const { Cell::new(None) };
 }
 
-/// Boot time on the runtime's clock.
+/// Returns the boot time by the runtime's clock.
 fn sim_us() -> i64 {
     let begun = BEGUN.get().unwrap_or_else(Instant::now);
     i64::try_from(begun.elapsed().as_micros()).unwrap_or(i64::MAX)
 }
 
-/// The wall clock of every node: whatever the machine's does, a seed sees the same.
+/// Returns the wall clock of every node, which is independent of the machine's so that seeds are reproducible.
 fn sim_wall_us() -> i64 {
     MORNING_US + sim_us()
 }
@@ -81,12 +81,12 @@ struct Place {
     up: Option<Up>,
 }
 
-/// Who led. Within a term a node of a higher id may follow one of a lower, never the other way round.
+/// The history of leaders. Within a term, a node with a higher ID may succeed one with a lower ID, never the reverse.
 #[derive(Debug, Default)]
 struct Led {
     /// The highest id that has led in a term.
     highest: BTreeMap<u64, u64>,
-    /// The term in which each node led when it was last looked at.
+    /// The term in which each node was leader at the last check.
     leads: BTreeMap<u64, u64>,
 }
 
@@ -95,14 +95,14 @@ struct Led {
 pub(super) struct World {
     pub(super) dice: Dice,
     manner: Manner,
-    /// The node whose disk alone is worn out, if there is one.
+    /// The one node with a very slow disk, if any.
     worn: Option<u64>,
     folder: PathBuf,
     wires: Arc<Wires>,
     members: BTreeMap<u64, Member>,
     places: Mutex<BTreeMap<u64, Place>>,
     led: Mutex<Led>,
-    /// What was done and what was answered, line by line.
+    /// The history of faults, requests and responses, one per line.
     history: Mutex<Vec<String>>,
 }
 
@@ -113,8 +113,8 @@ impl Drop for World {
 }
 
 impl World {
-    /// That many nodes, none running. One seed in four has slow disks, all of them; in one of the others it is one disk,
-    /// which is very slow.
+    /// Creates `count` stopped nodes. One seed in four has only slow disks, and one of the others has a single very
+    /// slow disk.
     pub(super) fn new(seed: u64, count: u64, lies: bool) -> Arc<Self> {
         BEGUN.set(Some(Instant::now()));
         let dice = Dice::new(seed);
@@ -142,19 +142,19 @@ impl World {
         self.places.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes down what happens, at the simulation's time.
+    /// Appends an event to the history, with the simulated time.
     pub(super) fn note(&self, what: &str) {
         let millis = sim_us() / 1_000;
         let line = format!("{:5}.{:03} {what}", millis / 1_000, millis % 1_000);
         self.history.lock().unwrap_or_else(PoisonError::into_inner).push(line);
     }
 
-    /// All that was written down.
+    /// Returns the whole history.
     pub(super) fn history(&self) -> String {
         self.history.lock().unwrap_or_else(PoisonError::into_inner).join("\n")
     }
 
-    /// The nodes that run.
+    /// Returns the running nodes.
     pub(super) fn running(&self) -> Vec<Running> {
         self.places().values().filter_map(|place| place.up.as_ref().map(|up| up.running.clone())).collect()
     }
@@ -214,7 +214,7 @@ impl World {
         Arc::new(FixedGate::new(&network, &identity))
     }
 
-    /// Takes a node's power away.
+    /// Cuts a node's power.
     pub(super) fn crash(&self, id: u64) {
         let Some(up) = self.places().get_mut(&id).and_then(|place| place.up.take()) else { return };
         self.note(&format!("crash {id}"));
@@ -228,7 +228,7 @@ impl World {
         self.places().get(&id)?.up.as_ref().map(|up| ask(&up.power))
     }
 
-    /// Does one thing to the group.
+    /// Injects one random fault or operation.
     pub(super) async fn disturb(&self) {
         let dice = &self.dice;
         match dice.below(11) {
@@ -296,7 +296,7 @@ impl World {
         }
     }
 
-    /// Ends all faults and starts everybody.
+    /// Ends all faults and starts all nodes.
     pub(super) async fn recover(&self) {
         self.note("recover");
         self.wires.heal();
@@ -312,10 +312,10 @@ impl World {
         }
     }
 
-    /// What must hold at any moment.
+    /// Checks the invariants that must always hold.
     ///
     /// # Errors
-    /// The name of what does not hold, and why.
+    /// The name of the violated invariant, with details.
     pub(super) fn check(&self) -> Result<(), String> {
         self.check_election_safety()?;
         self.check_expiry_monotone()?;
@@ -348,7 +348,7 @@ impl World {
         Ok(())
     }
 
-    /// The clock that every expiry is measured by never goes back on any node.
+    /// Checks that the clock used for expiry never goes back on any node.
     fn check_expiry_monotone(&self) -> Result<(), String> {
         for (id, place) in self.places().iter_mut() {
             if let Some(up) = &mut place.up {
@@ -362,7 +362,8 @@ impl World {
         Ok(())
     }
 
-    /// Where two logs hold an entry of the same place and term, all before it are the same.
+    /// Checks Raft's Log Matching property: if two logs share an entry's index and term, all earlier entries are
+    /// identical.
     fn check_log_matching(&self) -> Result<(), String> {
         let places = self.places();
         let logs: Vec<_> =
@@ -377,14 +378,14 @@ impl World {
         Ok(())
     }
 
-    /// Whether all nodes have applied the same, and what they made of it is the same.
+    /// Whether all nodes have applied the same entries and reached the same state.
     pub(super) fn agree(&self) -> bool {
         let states: Vec<_> = self.running().iter().map(|node| bytes_of(&node.shared.read())).collect();
         states.windows(2).all(|pair| pair[0] == pair[1])
     }
 }
 
-/// Everything that a snapshot of the state would hold.
+/// Returns everything that a snapshot of the state would hold.
 fn bytes_of(state: &State) -> Vec<u8> {
     let image = state.image();
     let globals = postcard::to_stdvec(&image.globals).unwrap();

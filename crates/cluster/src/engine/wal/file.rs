@@ -1,4 +1,4 @@
-//! A file of the log: made of zeros, filled with records from its front.
+//! A log file: pre-filled with zeros, then overwritten with records from the start.
 
 use std::{
     collections::VecDeque,
@@ -11,31 +11,31 @@ use std::{
 
 use crate::engine::{frame::damaged, layout::Record, stored::Place, wal::record::Written};
 
-/// Bytes that a file is made of. What is purged goes file by file.
+/// The size of a file in bytes. Purging removes whole files.
 const SIZE: u64 = 4 << 20;
-/// With so many bytes of records it is full: there is room for the writes that are on their way.
+/// The size of records at which a file counts as full, which leaves space for writes in flight.
 pub(super) const FULL: u64 = SIZE / 16 * 15;
-/// Zeros that are synced at once, few enough that the log's own syncs do not wait for them.
+/// The number of zeros synced at once, small enough not to delay the log's own syncs.
 const PIECE: usize = 256 << 10;
-/// Zeros that are written at once. Linux caches a file in pieces as large as the writes that made it, and walks a whole
-/// piece for each record that is later synced into it.
+/// The number of zeros written at once. Linux caches a file in units as large as the writes that created it, and scans
+/// a whole unit for each record later synced into it.
 const PAGE: usize = 4 << 10;
-/// What a disk writes as one: a loss of power leaves each as it was or as it was to be.
+/// The disk's atomic write unit: after a power loss each sector holds either its old or its new contents.
 const SECTOR: usize = 512;
-/// What a file is called until it is the log's.
+/// The name of a file until it becomes part of the log.
 const PART: &str = "next.part";
 
 /// A file of the log.
 #[derive(Debug)]
 pub(crate) struct LogFile {
-    /// The offset of the log where it begins.
+    /// The log offset at which it starts.
     pub(super) start: u64,
     path: PathBuf,
-    /// There from when it is first written to.
+    /// Set when it is first written to.
     opened: OnceLock<File>,
 }
 
-/// The files in a folder, in their order.
+/// Lists the log files in a folder, in order.
 pub(super) fn found(dir: &Path) -> io::Result<VecDeque<LogFile>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(dir)? {
@@ -50,10 +50,10 @@ pub(super) fn found(dir: &Path) -> io::Result<VecDeque<LogFile>> {
     Ok(files.into())
 }
 
-/// Makes a file of zeros that any [`LogFile`] can become. Blocking.
+/// Creates a zero-filled file that can become any [`LogFile`]. Blocking.
 pub(super) fn make(dir: &Path) -> io::Result<File> {
     let path = dir.join(PART);
-    // Never one that somebody may still write to.
+    // Never reuse a file that may still be written to.
     if path.exists() {
         fs::remove_file(&path)?;
     }
@@ -62,8 +62,8 @@ pub(super) fn make(dir: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// Makes zeros of what is behind that byte of a file, and has it grow to its size. A full disk may keep it smaller: then it
-/// grows with what is written, as long as there is room.
+/// Zeroes a file from byte `from` on and extends it to full size. On a full disk it may stay smaller, and then grows
+/// with the writes while space lasts.
 fn clear(file: &File, from: u64) -> io::Result<()> {
     let end = file.metadata()?.len();
     let mut rest = vec![0; usize::try_from(end.saturating_sub(from)).map_err(io::Error::other)?];
@@ -95,7 +95,7 @@ fn is_full(error: &io::Error) -> bool {
 }
 
 impl LogFile {
-    /// One that is not there yet.
+    /// Describes a file that does not exist yet.
     pub(super) fn new(dir: &Path, start: u64) -> Self {
         // Twenty digits, in threes from the right.
         let digits = format!("{start:021}");
@@ -104,43 +104,43 @@ impl LogFile {
         Self { start, path, opened: OnceLock::new() }
     }
 
-    /// The first of a log. Blocking.
+    /// Creates the first file of a log. Blocking.
     pub(super) fn create(dir: &Path) -> io::Result<Self> {
         let file = Self::new(dir, 0);
         file.begin(dir, make(dir)?)?;
         Ok(file)
     }
 
-    /// Gives it what [`make`] made.
+    /// Takes over the file that [`make`] created.
     pub(super) fn begin(&self, dir: &Path, made: File) -> io::Result<()> {
         fs::rename(dir.join(PART), &self.path)?;
         let _ = self.opened.set(made);
         sync_folder(dir)
     }
 
-    /// Its name, for a person.
+    /// Returns its name, for messages.
     pub(super) fn name(&self) -> String {
         self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
     }
 
     pub(super) fn file(&self) -> io::Result<&File> {
-        self.opened.get().ok_or_else(|| io::Error::other(format!("{} has not been begun", self.name())))
+        self.opened.get().ok_or_else(|| io::Error::other(format!("{} has not been opened", self.name())))
     }
 
-    /// Makes everything zeros again that is behind an offset of the log, and syncs what is before it.
+    /// Zeroes everything after a log offset and syncs what precedes it.
     pub(super) fn clear(&self, from: u64) -> io::Result<()> {
         clear(self.file()?, from - self.start)
     }
 
-    /// Reads the record at a place of it.
+    /// Reads the record at a location in this file.
     pub(super) fn read_one(&self, place: Place) -> io::Result<Written> {
         let mut bytes = vec![0; place.size as usize];
         self.file()?.read_exact_at(&mut bytes, place.start - self.start)?;
         Written::read(&mut bytes.as_slice())
     }
 
-    /// Reads all its records. At the end of the last file there may be some that a loss of power left unfinished: nobody
-    /// was told that they are written, and they are passed over.
+    /// Reads all its records. A power loss may leave torn records at the end of the last file; they were never
+    /// acknowledged and are skipped.
     pub(super) fn read(&self, is_last: bool) -> io::Result<Vec<(Place, Written)>> {
         let bytes = fs::read(&self.path)?;
         let (mut records, mut at) = (Vec::new(), 0);
@@ -158,7 +158,7 @@ impl LogFile {
                     tracing::warn!(
                         file = self.name(),
                         at,
-                        "a write that was never acknowledged is passed over"
+                        "skipping a torn write that was never acknowledged"
                     );
                     return Ok(records);
                 }
@@ -167,7 +167,7 @@ impl LogFile {
         }
     }
 
-    /// Whether a record further on says that this byte was synced.
+    /// Whether a later record states that this byte was synced.
     fn was_synced(&self, bytes: &[u8], at: usize) -> bool {
         let offset = self.start + at as u64;
         (at + 1..bytes.len()).filter(|from| Written::is_change(&bytes[*from..])).any(|from| {
@@ -176,11 +176,11 @@ impl LogFile {
     }
 }
 
-/// Whether the record at that byte was not written to its end: it is cut, or a sector of it is still as the file was made.
-/// Damage looks otherwise.
+/// Whether the record at this byte is torn rather than corrupt: it is truncated, or one of its sectors still holds only
+/// zeros.
 fn is_unfinished(bytes: &[u8], at: usize) -> bool {
     let end = at + Written::size(&bytes[at..]);
-    // Every record begins with three zeros; they say nothing.
+    // Every record starts with three zeros, which prove nothing.
     let mut from = at + 3;
     while from < end {
         let next = (from / SECTOR + 1) * SECTOR;
@@ -193,13 +193,13 @@ fn is_unfinished(bytes: &[u8], at: usize) -> bool {
     false
 }
 
-/// Takes files of a folder away; who has one open can still read it.
+/// Removes files from a folder. Open handles can still read them.
 pub(super) fn remove<'a>(dir: &Path, files: impl IntoIterator<Item = &'a LogFile>) -> io::Result<()> {
     files.into_iter().try_for_each(|file| fs::remove_file(&file.path))?;
     sync_folder(dir)
 }
 
-/// Makes durable which files there are, and what they are called.
+/// Syncs the folder's directory entries.
 fn sync_folder(dir: &Path) -> io::Result<()> {
     File::options().read(true).open(dir)?.sync_all()
 }

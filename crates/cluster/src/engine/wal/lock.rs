@@ -1,4 +1,4 @@
-//! One process for each folder.
+//! Locks a log folder for one process.
 
 use std::{
     fs::{File, TryLockError},
@@ -6,15 +6,15 @@ use std::{
     path::Path,
 };
 
-/// Holds the folder of a log until it is dropped.
+/// The lock on a log folder, held until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Lock(#[expect(dead_code, reason = "an open file is the lock")] File);
 
 impl Lock {
-    /// Takes a folder.
+    /// Locks a folder.
     ///
     /// # Errors
-    /// [`io::ErrorKind::WouldBlock`]: another process has it.
+    /// [`io::ErrorKind::WouldBlock`] if another process holds the lock.
     pub(crate) fn take(dir: &Path) -> io::Result<Self> {
         let file = File::options().create(true).truncate(false).write(true).open(dir.join("LOCK"))?;
         match file.try_lock() {

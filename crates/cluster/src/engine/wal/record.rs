@@ -1,4 +1,4 @@
-//! How a record lies in a file: its kind, then a frame.
+//! The format of a record in a file: its kind, then a frame.
 
 use std::io::{self, Read as _};
 
@@ -11,17 +11,17 @@ use crate::engine::{
 const CHANGE: [u8; 4] = [0, 0, 0, 2];
 const CHECKPOINT: [u8; 4] = [0, 0, 0, 5];
 
-/// What the log is made of.
+/// A record in a log file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Written {
-    /// A change of it.
+    /// A change of the log.
     Change(Record),
-    /// Where it stood when a file was begun.
+    /// The state of the log at the start of a file.
     Checkpoint(Checkpoint),
 }
 
 impl Written {
-    /// Adds it to bytes that will be written, and says how many it takes.
+    /// Appends the encoded record to `to` and returns its size.
     pub(crate) fn write(&self, to: &mut Vec<u8>) -> io::Result<u32> {
         let from = to.len();
         match self {
@@ -39,7 +39,7 @@ impl Written {
         u32::try_from(to.len() - from).map_err(io::Error::other)
     }
 
-    /// Takes the first one from the front of bytes.
+    /// Decodes the first record and advances `from` past it.
     ///
     /// # Errors
     /// [`io::ErrorKind::UnexpectedEof`] and [`io::ErrorKind::InvalidData`], as [`frame::read`].
@@ -53,27 +53,27 @@ impl Written {
                 let (size, mut sum) = (whole.len() - from.len(), [0; 8]);
                 from.read_exact(&mut sum)?;
                 if sum != checksum(&whole[..size]) {
-                    return Err(damaged("checksum of a checkpoint"));
+                    return Err(damaged("checkpoint checksum mismatch"));
                 }
                 Ok(Self::Checkpoint(checkpoint))
             }
-            _ => Err(damaged("kind of a record")),
+            _ => Err(damaged("unknown record kind")),
         }
     }
 
-    /// Bytes that the first one takes, as far as its head can be read and says so.
+    /// Returns the size of the first record, as far as its header is readable.
     pub(super) fn size(from: &[u8]) -> usize {
         let more = if from.starts_with(&CHECKPOINT) { 8 } else { 0 };
         4 + from.get(4..).and_then(frame::size).map_or(frame::HEAD, |size| size + more)
     }
 
-    /// Whether one may begin so.
+    /// Whether the bytes start like a change record.
     pub(super) fn is_change(from: &[u8]) -> bool {
         from.starts_with(&CHANGE)
     }
 }
 
-/// Over all of a checkpoint, its kind too.
+/// Computes the checksum over a whole checkpoint, including its kind.
 fn checksum(bytes: &[u8]) -> [u8; 8] {
     u64::from(crc32fast::hash(bytes)).to_be_bytes()
 }

@@ -1,8 +1,8 @@
 //! The thread that writes and syncs.
 //!
-//! What is handed over while it syncs goes together with the next sync. A failed write or sync is final: everybody
-//! hears of it, and nothing is tried again, because after a failed sync the kernel may have dropped what it was to write
-//! and would report success.
+//! Writes submitted during a sync are grouped into the next sync. A failed write or sync is final: every waiter gets
+//! the error and nothing is retried, because after a failed sync the kernel may have dropped the data and would report
+//! success.
 
 use std::{
     fs::File,
@@ -22,44 +22,44 @@ use crate::engine::{
     wal::file::{self, LogFile},
 };
 
-/// What the thread is to do.
+/// A job for the thread.
 pub(super) enum Job {
-    /// To write and sync.
+    /// Writes and syncs.
     Write(Write),
-    /// To go on in a new file.
+    /// Continues in a new file.
     Begin(Arc<LogFile>),
-    /// To take files away.
+    /// Removes files.
     Remove(Vec<Arc<LogFile>>),
 }
 
-/// Bytes that follow those before them.
+/// Bytes to append.
 pub(super) struct Write {
     pub(super) bytes: Vec<u8>,
-    /// The offset of the log where they end.
+    /// The log offset at which they end.
     pub(super) end: u64,
-    /// Whom to tell.
+    /// The completion callback.
     pub(super) flushed: Flushed,
 }
 
-/// See the head of this file.
+/// The state of the writer thread.
 pub(super) struct Writer {
     dir: PathBuf,
     file: Arc<LogFile>,
-    /// What the next file will be made of, as soon as this one is half full.
+    /// The preparation of the next file, started once this one is half full.
     next: Option<JoinHandle<io::Result<File>>>,
     synced: Arc<AtomicU64>,
 }
 
 impl Writer {
-    /// One that goes on where everything is synced, in that file.
+    /// Creates a writer that continues in `file` at the synced offset.
     pub(super) fn new(dir: &Path, file: Arc<LogFile>, synced: Arc<AtomicU64>) -> Self {
         Self { dir: dir.to_owned(), file, next: None, synced }
     }
 
-    /// Does what there is to do until nobody is left who could say more.
+    /// Processes jobs until the channel is closed.
     pub(super) fn run(mut self, jobs: &Receiver<Job>) -> io::Result<()> {
         let done = self.work(jobs);
-        // Whoever opens the folder next must not meet it.
+        // The preparation thread must not outlive the lock on the folder.
         if let Some(next) = self.next.take() {
             let _ = next.join();
         }
@@ -90,7 +90,7 @@ impl Writer {
         Ok(())
     }
 
-    /// A write with all that are queued behind it, and the job behind them.
+    /// Collects a write and those queued after it, and returns the next job of another kind.
     fn gather(first: Write, jobs: &Receiver<Job>) -> (Vec<Write>, Option<Job>) {
         let mut group = vec![first];
         loop {
@@ -117,17 +117,18 @@ impl Writer {
         }
         if self.next.is_none() && end - self.file.start >= file::FULL / 2 {
             let dir = self.dir.clone();
-            // Without a thread it is made when it is needed.
+            // If no thread can be spawned, the file is created on demand.
             self.next =
                 thread::Builder::new().name("log-next".to_owned()).spawn(move || file::make(&dir)).ok();
         }
         written
     }
 
-    /// What was written before is synced: a file is there only once all before it is whole.
+    /// Starts a new file. Earlier writes are synced by now, so a file exists only once all its predecessors are
+    /// complete.
     fn begin(&mut self, file: Arc<LogFile>) -> io::Result<()> {
         let made = match self.next.take() {
-            Some(next) => next.join().map_err(|_| io::Error::other("no file was made"))??,
+            Some(next) => next.join().map_err(|_| io::Error::other("failed to prepare the next log file"))??,
             None => file::make(&self.dir)?,
         };
         file.begin(&self.dir, made)?;
@@ -136,7 +137,7 @@ impl Writer {
     }
 }
 
-/// The same error for another one who waits.
+/// Copies an error for another waiter.
 fn same(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), error.to_string())
 }

@@ -1,9 +1,8 @@
-//! Sessions as they lie in memory: a few fields that are looked at often, and one run of bytes for the rest.
+//! The in-memory form of sessions: a few frequently read fields, and one byte string for the rest.
 //!
-//! A session with two clients takes some 30 texts, lists and maps when it is unpacked; most memory of a busy
-//! cluster would be their headers. Packed it is one allocation of about a hundred bytes: texts that sessions
-//! share are numbers ([`Names`]), ids that are UUIDs are 16 bytes, times are distances from each other. What is
-//! read is unpacked again into the public [`UserSession`].
+//! Unpacked, a session with two clients consists of about 30 strings, lists and maps, whose headers would take most of
+//! a busy cluster's memory. Packed, it is one allocation of about a hundred bytes: shared strings are numbers
+//! ([`Names`]), UUIDs are 16 bytes, and times are deltas. Reads unpack it into the public [`UserSession`].
 
 mod read;
 mod text;
@@ -23,43 +22,43 @@ use crate::{
     session::{Kind, UserSession},
 };
 
-/// What is known of a session's row in the database.
+/// The status of a session's row in the database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RowMark {
-    /// The change that the row shows, or is to show.
+    /// The version that the row has, or is to get.
     pub(crate) version: Version,
-    /// Whether the database may not have that change yet.
+    /// Whether the database may not have that version yet.
     pub(crate) is_dirty: bool,
-    /// Whether the session was used since in a way that the row need not show yet.
+    /// Whether the session has a later use that the row need not reflect yet.
     pub(crate) is_behind: bool,
-    /// The row does not expire earlier, once it shows that change.
+    /// A lower bound on the row's expiry once it has that version.
     pub(crate) least: UnixMs,
-    /// No row that was ever written of this session expires later.
+    /// An upper bound on the expiry of every row ever written for this session.
     pub(crate) most: UnixMs,
 }
 
 /// A session, packed.
 #[derive(Clone, Debug)]
 pub(crate) struct Packed {
-    /// When something of it ends: itself, one of its clients, or one of their chains.
+    /// The earliest expiry of the session, its client sessions and their chains.
     pub(crate) due: UnixMs,
-    /// When it ends itself.
+    /// The expiry of the session itself.
     pub(crate) expires: UnixMs,
-    /// When it began.
+    /// The start time.
     pub(crate) started: UnixMs,
-    /// When it was last used.
+    /// The time of last use.
     pub(crate) last_use: UnixMs,
-    /// Its row.
+    /// The status of its row.
     pub(crate) row: RowMark,
-    /// The number of its realm's id.
+    /// The interned number of its realm ID.
     pub(crate) realm: u32,
-    /// What its user is found by; see [`crate::handle::place_of_user`].
+    /// The tag that indexes its user; see [`crate::handle::slot_and_tag_of_user`].
     pub(crate) user_tag: [u8; 4],
     body: Arc<[u8]>,
 }
 
 impl Packed {
-    /// Packs a session; its texts are held until [`Packed::release`].
+    /// Packs a session. Its strings stay interned until [`Packed::release`].
     pub(crate) fn of(session: &UserSession, user_tag: [u8; 4], row: RowMark, names: &mut Names) -> Self {
         Self {
             due: due(session),
@@ -78,29 +77,29 @@ impl Packed {
         read::session(self, sid, kind, names)
     }
 
-    /// The numbers of its clients' ids, in the order of those ids.
+    /// Returns the interned numbers of its client IDs, ordered by ID.
     pub(crate) fn clients(&self) -> impl Iterator<Item = u32> {
         read::clients(&self.body)
     }
 
-    /// Whether the other is found by the same: its realm, its user and its clients.
+    /// Whether the other session has the same index keys: realm, user and clients.
     pub(crate) fn is_found_like(&self, other: &Self) -> bool {
         (self.realm, self.user_tag) == (other.realm, other.user_tag) && self.clients().eq(other.clients())
     }
 
-    /// Gives its texts back.
+    /// Releases its interned strings.
     pub(crate) fn release(&self, names: &mut Names) {
         names.release(self.realm);
         read::numbers(&self.body, &mut |number| names.release(number));
     }
 
-    /// The length of its packed part, which is the same on every node, and how many clients it has.
+    /// Returns the length of its packed part, which is equal on every node, and its number of clients.
     pub(crate) fn size(&self) -> (usize, usize) {
         read::size(&self.body)
     }
 }
 
-/// When something of a session ends.
+/// Returns the earliest expiry of any part of a session.
 fn due(session: &UserSession) -> UnixMs {
     let parts = session
         .clients

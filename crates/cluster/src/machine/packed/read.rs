@@ -1,7 +1,7 @@
-//! Reading the packed part of a session; the mirror of `write`.
+//! Decodes the packed part of a session; the inverse of `write`.
 //!
-//! Nothing but `write` makes these bytes, and they never leave memory. Reading is total all the same: what
-//! cannot be is read as empty.
+//! Only `write` produces these bytes, and they never leave memory. Decoding still never fails: invalid data is read as
+//! empty.
 
 use keyraft_model::{DurationMs, UnixMs};
 
@@ -45,13 +45,13 @@ pub(super) fn session(packed: &Packed, sid: Sid, kind: Kind, names: &Names) -> U
     session
 }
 
-/// The numbers of the clients' ids.
+/// Returns the interned numbers of the client IDs.
 pub(super) fn clients(body: &[u8]) -> impl Iterator<Item = u32> {
     let mut from = Numbers(body);
     (0..from.number()).map(move |_| from.four())
 }
 
-/// The length of the bytes, and how many clients there are.
+/// Returns the length of the bytes and the number of clients.
 pub(super) fn size(body: &[u8]) -> (usize, usize) {
     let clients = usize::try_from(Numbers(body).number()).unwrap_or(usize::MAX);
     (body.len(), clients)
@@ -131,7 +131,7 @@ impl Reader<'_> {
     }
 }
 
-/// The same bytes, without texts.
+/// A reader of the same bytes that does not resolve strings.
 struct Numbers<'a>(&'a [u8]);
 
 impl Numbers<'_> {
@@ -209,7 +209,7 @@ impl Numbers<'_> {
     }
 }
 
-/// Gives every number of a shared text, as often as it stands there.
+/// Calls `each` for every occurrence of an interned string's number.
 pub(super) fn numbers(body: &[u8], each: &mut impl FnMut(u32)) {
     let mut from = Numbers(body);
     let clients = from.number();

@@ -1,4 +1,4 @@
-//! What is packed comes back as it was, and every text that was held is given back.
+//! Packing round-trips, and every interned string is released.
 
 use proptest::prelude::*;
 

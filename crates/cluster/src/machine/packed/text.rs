@@ -1,4 +1,4 @@
-//! Texts in few bytes: UUIDs, numbers and addresses by their value, what repeats by its number.
+//! Compact strings: UUIDs, numbers and IP addresses are stored by value, and repeated strings are interned.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -7,19 +7,19 @@ use serde::{Deserialize, Serialize};
 /// An id in as few bytes as it needs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Compact {
-    /// A UUID as this house writes them.
+    /// A UUID in the format that Keyraft generates.
     Uuid([u8; 16]),
-    /// Any other text.
+    /// Any other string.
     Text(Box<str>),
 }
 
 impl Compact {
-    /// From a text.
+    /// Compacts a string.
     pub(crate) fn of(text: &str) -> Self {
         uuid(text).map_or_else(|| Self::Text(text.into()), Self::Uuid)
     }
 
-    /// As text again.
+    /// Returns the original string.
     pub(crate) fn text(&self) -> String {
         match self {
             Self::Uuid(bytes) => uuid_text(*bytes),
@@ -27,7 +27,7 @@ impl Compact {
         }
     }
 
-    /// Bytes beside its own fields.
+    /// Returns its heap size in bytes.
     pub(crate) fn heap(&self) -> u64 {
         match self {
             Self::Uuid(_) => 0,
@@ -36,7 +36,7 @@ impl Compact {
     }
 }
 
-/// How a text is packed. What kind a text is of depends on the text alone, so that every node packs alike.
+/// The packed form of a string. It depends only on the string, so every node packs identically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form<'a> {
     Uuid([u8; 16]),
@@ -44,15 +44,15 @@ pub(super) enum Form<'a> {
     Number(u64),
     V4([u8; 4]),
     V6([u8; 16]),
-    /// Short, so likely one of few.
+    /// A short string, which is likely to repeat.
     Shared(&'a str),
     Plain(&'a str),
 }
 
-/// Up to this length a text is taken for one of few: the name of a browser, a level, a flag.
+/// The maximum length of a string that is assumed to repeat, such as a browser name, a level or a flag.
 const SHARED_MAX: usize = 24;
 
-/// The form of a text.
+/// Chooses the form of a string.
 pub(super) fn form(text: &str) -> Form<'_> {
     if let Some(number) = number(text) {
         return Form::Number(number);
@@ -60,7 +60,7 @@ pub(super) fn form(text: &str) -> Form<'_> {
     if let Some(bytes) = uuid(text) {
         return Form::Uuid(bytes);
     }
-    // It is read in no form but the one that it is written in.
+    // Only the canonical form parses, so the string round-trips.
     if let Ok(address) = text.parse::<Ipv4Addr>() {
         return Form::V4(address.octets());
     }
@@ -72,7 +72,7 @@ pub(super) fn form(text: &str) -> Form<'_> {
     if text.len() <= SHARED_MAX { Form::Shared(text) } else { Form::Plain(text) }
 }
 
-/// The form of an id, which never repeats.
+/// Chooses the form of an ID, which never repeats.
 pub(super) fn form_of_id(text: &str) -> Form<'_> {
     uuid(text).map_or(Form::Plain(text), Form::Uuid)
 }
@@ -84,7 +84,7 @@ fn number(text: &str) -> Option<u64> {
     if is_canonical { text.parse().ok() } else { None }
 }
 
-/// The value of a UUID in lower-case hexadecimal groups, 8-4-4-4-12.
+/// Parses a UUID in lower-case hexadecimal groups, 8-4-4-4-12.
 fn uuid(text: &str) -> Option<[u8; 16]> {
     let bytes: &[u8; 36] = text.as_bytes().try_into().ok()?;
     let (mut uuid, mut digits) = ([0_u8; 16], 0);

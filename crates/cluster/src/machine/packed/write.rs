@@ -1,7 +1,7 @@
-//! Writing the packed part of a session.
+//! Encodes the packed part of a session.
 //!
-//! `flags · user · last use · limits · address · notes · clients`; numbers are variable-length, times are
-//! signed distances from the session's beginning or from each other. `read` is its mirror.
+//! `client IDs · remember me · user · limits · IP address · notes · client sessions`. Numbers are variable-length, and
+//! times are signed deltas from the session's start or from each other. `read` is the inverse.
 
 use keyraft_model::UnixMs;
 
@@ -11,7 +11,7 @@ use crate::{
     session::{ClientSession, Limits, Notes, UserSession},
 };
 
-/// Tags of a text's form.
+/// The tags of a string's form.
 pub(super) const PLAIN: u8 = 0;
 pub(super) const UUID: u8 = 1;
 pub(super) const NUMBER: u8 = 2;
@@ -19,13 +19,13 @@ pub(super) const V4: u8 = 3;
 pub(super) const V6: u8 = 4;
 pub(super) const SHARED: u8 = 5;
 
-/// Numbers of shared texts take four bytes each, so that a session's size does not depend on them.
+/// The encoder. Interned numbers take four bytes each, so that a session's size does not depend on them.
 pub(super) struct Writer<'a> {
     bytes: Vec<u8>,
     names: &'a mut Names,
 }
 
-/// The packed part of a session.
+/// Encodes the packed part of a session.
 pub(super) fn body(session: &UserSession, names: &mut Names) -> Vec<u8> {
     let mut to = Writer { bytes: Vec::with_capacity(512), names };
     to.number(session.clients.len() as u64);
@@ -78,7 +78,7 @@ impl Writer<'_> {
 
     fn limits(&mut self, limits: Limits) {
         for limit in [limits.max, limits.idle] {
-            // A limit of no time differs from none.
+            // A limit of zero differs from no limit.
             self.number(limit.map_or(0, |span| zigzag(span.0).saturating_add(1)));
         }
     }
@@ -118,7 +118,7 @@ impl Writer<'_> {
         self.number(zigzag(to.0.wrapping_sub(from.0)));
     }
 
-    /// Seven bits a byte, the lowest first.
+    /// Writes a varint: seven bits per byte, lowest first.
     fn number(&mut self, mut number: u64) {
         loop {
             let [low, ..] = number.to_le_bytes();
@@ -132,7 +132,7 @@ impl Writer<'_> {
     }
 }
 
-/// Small numbers of either sign as small numbers.
+/// Maps small numbers of either sign to small unsigned numbers.
 fn zigzag(number: i64) -> u64 {
     ((number << 1) ^ (number >> 63)).cast_unsigned()
 }

@@ -9,9 +9,9 @@ enum Step {
     Put(u16, u32),
     Change(u16, u32),
     Remove(u16),
-    /// Removes every key below, which empties pieces and joins them.
+    /// Removes every lower key, which empties and merges chunks.
     RemoveBelow(u16),
-    /// Puts so many behind the last.
+    /// Appends this many keys.
     Append(u8),
     Copy,
 }

@@ -1,4 +1,4 @@
-//! Brute force by Keycloak's numbers, and the limit under parallel guesses.
+//! Brute-force detection by Keycloak's rules, and its limit under parallel guesses.
 
 use keyraft_model::{DurationMs, UnixMs};
 
@@ -38,7 +38,7 @@ fn settle(
 const WRONG: AttemptOutcome = AttemptOutcome::Failure { secondary: false };
 const RIGHT: AttemptOutcome = AttemptOutcome::Success { clears: true };
 
-/// One wrong attempt, reserved and settled at once.
+/// Reserves and immediately settles one failed attempt.
 fn fail(play: &mut Play, after: i64, policy: AttemptPolicy) -> Lockout {
     let attempt = u64::try_from(after).unwrap();
     assert_eq!(reserve(play, after, attempt, policy), Attempt::Reserved, "at {after}");
@@ -101,7 +101,7 @@ fn two_failures_in_quick_succession_lock_without_counting_a_lockout() {
 
 #[test]
 fn waits_grow_with_multiples_or_with_every_failure_and_are_capped() {
-    // Failures up to and with the one that is looked at, linear, wait in minutes.
+    // Number of failures including the checked one, linear strategy, wait in minutes.
     for (count, linear, minutes) in
         [(3, false, 1), (5, false, 1), (6, false, 2), (3, true, 1), (5, true, 3), (99, true, 15)]
     {

@@ -1,4 +1,4 @@
-//! What each command does, one sentence at a time.
+//! The effect of each command, one rule per test.
 
 use keyraft_model::{DurationMs, UnixMs};
 
@@ -338,7 +338,7 @@ fn asking_again_gets_the_first_answer_and_changes_nothing() {
     assert_eq!(
         *play.state.apply(9, &first).unwrap(),
         Outcome::Failed,
-        "a ghost, once its answer has arrived"
+        "a stale duplicate, after its response was acknowledged"
     );
     let mut restarted = first.clone();
     restarted.boot = 2;

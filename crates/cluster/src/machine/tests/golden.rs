@@ -1,6 +1,6 @@
-//! Golden bytes: a change of any layout shows here, before it shows as a state that cannot be read.
+//! Golden bytes, which detect a layout change before it makes stored state unreadable.
 //!
-//! Where one of these fails, the change needs a new format or belongs at the end of an enum.
+//! If one of these tests fails, the change needs a new format or belongs at the end of an enum.
 
 use std::path::PathBuf;
 
@@ -26,7 +26,7 @@ fn path(name: &str) -> PathBuf {
     ["tests", "golden", name].iter().collect()
 }
 
-/// Compares with the golden file; writes it instead where `KEYRAFT_GOLDEN=write` says so.
+/// Compares with the golden file, or writes it if `KEYRAFT_GOLDEN=write` is set.
 fn check<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(name: &str, value: &T) {
     let bytes = postcard::to_stdvec(value).unwrap();
     if std::env::var("KEYRAFT_GOLDEN").is_ok_and(|what| what == "write") {
@@ -108,7 +108,7 @@ fn a_row() -> Row {
     }
 }
 
-/// Those between memory and database, in their order in the enum.
+/// Returns the commands for database rows, in enum order.
 fn rows() -> [Command; 8] {
     let version = Version { epoch: 1, index: 300 };
     let key = RowKey::Session { sid: SID.into(), kind: Kind::Online };
@@ -144,7 +144,7 @@ fn rows() -> [Command; 8] {
     ]
 }
 
-/// The rest, in their order in the enum.
+/// Returns the remaining commands, in enum order.
 fn others() -> [Command; 14] {
     let (realm, user_code) = (lab(), [3; 32]);
     let (job, holder) = ("reap".to_owned(), "node-1".to_owned());
@@ -223,7 +223,7 @@ fn others() -> [Command; 14] {
     ]
 }
 
-/// What came since, in its order in the enum; not part of the state below.
+/// Returns the commands added later, in enum order. They are not part of the state below.
 fn latest() -> [Command; 10] {
     let notify = NoticeTo { issuer: "https://id.test/lab".into(), clients: None };
     [
@@ -255,7 +255,7 @@ fn latest() -> [Command; 10] {
     ]
 }
 
-/// A payload that was written once is read for as long as rows of it may stand.
+/// A payload format must stay readable for as long as rows in that format may exist.
 #[test]
 fn the_payload_of_a_row_is_encoded_as_it_always_was() {
     let mut play = Play::default();
@@ -271,7 +271,7 @@ fn the_payload_of_a_row_is_encoded_as_it_always_was() {
     assert_eq!(row.session(), Ok(session));
 }
 
-/// A state with one object of every kind, and answers that are still waited for.
+/// Uses a state with one object of every kind and unacknowledged responses.
 #[test]
 fn snapshots_are_encoded_as_they_always_were() {
     let mut play = Play::default();
@@ -298,7 +298,7 @@ fn snapshots_are_encoded_as_they_always_were() {
     assert!(matches!(ended, Outcome::Ended { sessions, .. } if sessions.len() == 1));
 }
 
-/// A user whose slot is the one in the handle above.
+/// Finds a user whose slot is that of the session ID above.
 fn user_of_slot() -> keyraft_model::UserId {
     let slot = crate::handle::slot_of_sid(SID).unwrap();
     let mut users = (0..).map(|number| format!("user-{number}").into());

@@ -1,4 +1,4 @@
-//! A machine to play with: commands at times, answers, and actors.
+//! Test fixtures: a state machine that applies commands at given times, and sample users, clients and commands.
 
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
@@ -34,7 +34,7 @@ impl Play {
         self.apply(after, Body::Command(Box::new(command)))
     }
 
-    /// Lets time come to `NOON + after`.
+    /// Advances the clock to `NOON + after`.
     pub(super) fn tick(&mut self, after: i64) {
         self.apply(after, Body::Tick);
     }
@@ -45,7 +45,7 @@ impl Play {
         Outcome::clone(&self.state.apply(self.sequence, &entry).unwrap())
     }
 
-    /// Goes on from a state, with numbers that are new to it.
+    /// Continues from a state, with sequence numbers that it has not seen.
     pub(super) fn from(state: State, sequence: u64) -> Self {
         Self { state, sequence }
     }
@@ -54,13 +54,13 @@ impl Play {
         Entry { time: UnixMs(NOON.0 + after), origin: 1, boot: 1, sequence, oldest: sequence, body }
     }
 
-    /// Alice's session as it is alive at `NOON + after`.
+    /// Returns Alice's session if it is live at `NOON + after`.
     pub(super) fn alive(&self, after: i64, sid: &str, kind: Kind) -> Option<UserSession> {
         let now = UnixMs(NOON.0 + after).max(self.state.clock);
         user_sessions::live(&self.state, Sid::parse(sid)?, kind, now)
     }
 
-    /// Alice signs in at the shop at noon; her session's handle.
+    /// Signs Alice in at the shop and returns the session ID.
     pub(super) fn sign_in(&mut self, after: i64) -> String {
         let start = start(&alice());
         let sid = start.sid.clone();
@@ -68,7 +68,7 @@ impl Play {
         sid
     }
 
-    /// How many online sessions a client of the lab has, by the counters.
+    /// Returns the counter of online sessions for a client in the realm `lab`.
     pub(super) fn count_of_client(&self, client: &ClientUuid) -> u64 {
         let find = |text| self.state.names.find(text);
         let numbers = find(lab().as_str()).zip(find(client.as_str()));
@@ -106,7 +106,7 @@ pub(super) fn blog() -> ClientUuid {
     "blog".into()
 }
 
-/// Ten hours at most, one without use.
+/// Returns a maximum lifespan of ten hours and an idle timeout of one.
 pub(super) fn limits() -> Limits {
     Limits { max: Some(DurationMs(10 * HOUR)), idle: Some(DurationMs(HOUR)) }
 }
@@ -187,7 +187,7 @@ pub(super) fn touch(sid: &str) -> Command {
     })
 }
 
-/// A use of the token `presented` in the chain "c", answered with `next`.
+/// Builds a rotation from the token `presented` to `next` in the chain "c".
 pub(super) fn rotate(sid: &str, presented: &str, next: &str) -> RotateRefresh {
     RotateRefresh {
         sid: sid.into(),
@@ -202,7 +202,7 @@ pub(super) fn rotate(sid: &str, presented: &str, next: &str) -> RotateRefresh {
     }
 }
 
-/// A limit of three, without the check for quick failures.
+/// Returns a policy with a limit of three and no quick-login check.
 pub(super) fn three_attempts() -> AttemptPolicy {
     AttemptPolicy {
         failure_factor: 3,
@@ -215,7 +215,7 @@ pub(super) fn three_attempts() -> AttemptPolicy {
     }
 }
 
-/// A handle that says the same in every run.
+/// Returns a session ID that is the same in every run.
 pub(super) fn fixed_sid(user: &UserId, number: u8) -> String {
     use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
     let mut bytes = [number; 18];
@@ -224,7 +224,7 @@ pub(super) fn fixed_sid(user: &UserId, number: u8) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// A sign-in by the one-time code of that time step.
+/// Builds a sign-in with the OTP of this time step.
 pub(super) fn by_code(step: u8, session: SessionStep) -> Command {
     let key = OnceKey { kind: OnceKind::OtpStep, realm: lab(), owner: "alice".into(), id: [step; 32] };
     let then = AfterStep::SignIn(Box::new(SignIn { session, attempt: None, is_counted: true }));

@@ -1,4 +1,4 @@
-//! The law of replicas: equal logs give equal states, however they are cut and wherever snapshots lie.
+//! Property tests of replicas: equal logs produce equal states, regardless of batching and snapshots.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ use crate::{
     session::{Kind, Limits, Notes},
 };
 
-/// The hash of everything that a snapshot of the state would hold.
+/// Hashes everything that a snapshot of the state would hold.
 fn hash(state: &State) -> [u8; 32] {
     hash_of(state.image())
 }
@@ -34,7 +34,7 @@ fn hash_of(image: Image) -> [u8; 32] {
     hash.finalize().into()
 }
 
-/// A state as another node would have it from a snapshot.
+/// Returns the state as another node would restore it from a snapshot.
 fn through_snapshot(state: &State) -> State {
     let image = state.image();
     let globals = postcard::from_bytes(&postcard::to_stdvec(&image.globals).unwrap()).unwrap();
@@ -290,7 +290,7 @@ fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
     }
 }
 
-/// A log: commands at times that mostly move on, some of them sent twice.
+/// Generates a log of commands at mostly increasing times, some of them duplicated.
 fn log() -> impl Strategy<Value = Vec<Entry>> {
     prop::collection::vec((command(), -SECOND..20 * MINUTE, 0_u8..10), 1..120).prop_map(|steps| {
         let (mut now, mut log) = (NOON.0, Vec::new());
@@ -308,7 +308,7 @@ fn log() -> impl Strategy<Value = Vec<Entry>> {
     })
 }
 
-/// Every index, counter, size and order follows from the objects.
+/// Checks that every index, counter, size and order can be derived from the objects.
 fn check_derived(state: &State) {
     let copy = through_snapshot(state);
     assert_eq!(hash(&copy), hash(state), "a state read back differs from the one written");
@@ -342,7 +342,7 @@ fn check_derived(state: &State) {
     assert_eq!(objects, state.tally(Map::Sessions).entries);
 }
 
-/// What each realm holds, by its id.
+/// Returns each realm's counts, by realm ID.
 fn counts(state: &State) -> Vec<(String, [u64; 2], u64, u64)> {
     let of =
         |(realm, sessions, bytes, requests)| (state.names.text(realm).to_owned(), sessions, bytes, requests);
@@ -362,9 +362,9 @@ proptest! {
             let mut answers = Vec::new();
             for (number, replica) in replicas.iter_mut().enumerate() {
                 let place = usize::try_from(index).unwrap() - 1;
-                // The second is cut at these places, the third at every third of its entries.
+                // The second replica restores from a snapshot at these positions, the third at every third entry.
                 let is_cut = number == 1 && cuts.contains(&place) || number == 2 && place % 3 == 0;
-                // A snapshot in the making shares the slots: it must not see what comes after.
+                // A snapshot in progress shares the slots and must not see later changes.
                 let held = is_cut.then(|| (replica.image(), hash(replica)));
                 if is_cut {
                     *replica = through_snapshot(replica);
@@ -395,10 +395,10 @@ proptest! {
                     let of_before = before.slot(slot).sessions.get(key);
                     let has_moved = of_before.is_none_or(|old| old.expires != session.expires);
                     let whole = session.session(key.0, key.1, &state.names);
-                    // An end that moves never lies before now, nor beyond the maximum.
+                    // A changed expiry is never in the past or beyond the maximum.
                     prop_assert!(!has_moved || session.expires >= before.clock.max(entry.time));
                     prop_assert!(whole.limits.max.is_none_or(|max| session.expires <= session.started.plus(max).max(state.clock)));
-                    // What was ended never stands again, unless as an offline session that began later.
+                    // An ended session never returns, except as an offline session that started later.
                     let ended = before.slot(slot).tombstones.get(key).filter(|_| key.1 == Kind::Online);
                     prop_assert!(ended.is_none_or(|ended| ended.version == Version::default()));
                 }

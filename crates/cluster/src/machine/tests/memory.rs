@@ -1,8 +1,8 @@
-//! What sessions cost in memory, and whether the state's own accounts are true.
+//! The memory cost of sessions, and the accuracy of the state's size accounting.
 //!
-//! Measured as the resident set of a process of its own, which this test starts: others run beside it here.
+//! The resident set is measured in a child process, because other tests run concurrently in this one.
 
-#![expect(clippy::print_stdout, reason = "the numbers are what is wanted")]
+#![expect(clippy::print_stdout, reason = "the test reports its measurements")]
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::{
 
 const SESSIONS: u64 = 100_000;
 const CHILD: &str = "KEYRAFT_MEMORY_CHILD";
-/// The project's promise for a live session with two clients, in bytes resident.
+/// The documented cost of a live session with two clients, in resident bytes.
 const PROMISED: u64 = 600;
 
 #[test]
@@ -60,7 +60,7 @@ fn a_slot_that_was_saved_is_copied_for_nobody() {
     assert_eq!(shared(&play), before - 1);
 }
 
-/// Says nothing unless the test above asks, in a process where nothing else allocates.
+/// Does nothing unless the test above runs it in a child process, where nothing else allocates.
 #[test]
 fn measured_alone() {
     if std::env::var_os(CHILD).is_none() {
@@ -68,7 +68,7 @@ fn measured_alone() {
     }
     let house = House::new();
     let mut play = Play::default();
-    // What is there once is not what sessions cost.
+    // Warm up, to exclude one-time allocations.
     for number in 0..1_000 {
         house.sign_in(&mut play, number);
     }
@@ -87,7 +87,7 @@ fn measured_alone() {
     );
 }
 
-/// A realm as administrators make them: twenty clients, each with its redirect URI.
+/// A typical realm: twenty clients, each with a redirect URI.
 struct House {
     realm: RealmId,
     clients: Vec<ClientUuid>,
@@ -98,7 +98,7 @@ impl House {
         Self { realm: RealmId::random(), clients: (0..20).map(|_| ClientUuid::random()).collect() }
     }
 
-    /// A person signs in at two clients, with the notes and ids that the login and OIDC rooms give.
+    /// Signs a user in at two clients, with the notes and IDs that the `login` and `oidc` crates produce.
     fn sign_in(&self, play: &mut Play, number: u64) {
         let user = UserId::random();
         let sid = new_sid(&self.realm, &user);
@@ -148,7 +148,7 @@ impl House {
     }
 }
 
-/// Bytes of this process that are in memory.
+/// Returns the resident set size of this process in bytes.
 fn resident() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();

@@ -1,4 +1,4 @@
-//! Memory: who is refused first, who is never, and what one realm may hold.
+//! Capacity limits: which commands are rejected first, which never are, and how much one realm may hold.
 
 use keyraft_model::{DurationMs, RealmId};
 
@@ -12,7 +12,7 @@ use crate::{
 };
 
 const BOUND: u64 = 200_000;
-/// More than any session of these tests is accounted with.
+/// An upper bound on the accounted size of a session in these tests.
 const SESSION: u64 = 1_000;
 
 fn push(realm: &RealmId) -> Command {
@@ -37,12 +37,12 @@ fn sign_in(realm: &RealmId) -> Command {
     Command::StartSession(StartSession { sid, realm: realm.clone(), code: None, ..start(&alice()) })
 }
 
-/// Fills a state by many realms until `command` is refused; the hundredths of the bound that are taken then.
+/// Fills a state from many realms until `command` is rejected, and returns the percentage of the limit in use.
 fn filled_when_refused(command: impl Fn(&RealmId, u32) -> Command) -> u64 {
     let mut play = Play::default();
     play.apply(0, Body::Bound(BOUND));
     for number in 0..10_000_u32 {
-        // Each realm is small, so that none is at its own bound.
+        // Each realm is small, so that none reaches its own limit.
         let realm: RealmId = format!("realm-{}", number / 4).into();
         if play.at(0, command(&realm, number)) == Outcome::Full {
             return play.state.bytes() * 100 / BOUND;
@@ -88,7 +88,7 @@ fn one_realm_holds_half_of_what_the_others_leave() {
         let held = play.state.bytes_of_realm(&realm);
         let others = play.state.bytes() - held;
         let share = (BOUND - others) / 2;
-        // The last session may lie across the line.
+        // The last session may exceed the share.
         assert!((share..share + SESSION).contains(&held), "{realm:?} holds {held} and has {share}");
     }
 }

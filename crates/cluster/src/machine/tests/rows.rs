@@ -1,4 +1,4 @@
-//! Between memory and database: the two faults of an older stack, and the law of each command.
+//! Persistence of sessions: regressions for two faults of an older stack, and the rules of each command.
 
 mod epochs;
 
@@ -15,7 +15,7 @@ use crate::{
     session::{Kind, Limits, UserSession},
 };
 
-/// A cluster whose sessions have rows.
+/// Creates a state machine whose sessions are persisted.
 fn durable() -> Play {
     let mut play = Play::default();
     play.at(0, Command::Durable(Durability { online: true, offline: true, outbox: true }));
@@ -33,7 +33,7 @@ fn key(sid: &str) -> RowKey {
     RowKey::Session { sid: sid.into(), kind: Kind::Online }
 }
 
-/// The leader writes everything that is dirty, and says so; what it wrote.
+/// Simulates the leader writing and marking all dirty rows, and returns them.
 fn flush(play: &mut Play, after: i64) -> Vec<Row> {
     let (rows, position) = (play.state.dirty_rows(usize::MAX), play.state.version());
     let written = rows.iter().map(|row| (row.key.clone(), row.version)).collect();
@@ -77,7 +77,7 @@ fn row_of(rows: &[Row], sid: &str) -> Row {
     rows.iter().find(|row| row.key == key(sid)).unwrap().clone()
 }
 
-/// Alice's session as its row says, and not in memory any more.
+/// Persists and evicts a session of Alice, and returns its ID and row.
 fn evicted(play: &mut Play) -> (String, Row) {
     let sid = play.sign_in(0);
     let row = row_of(&flush(play, 1), &sid);
@@ -135,12 +135,12 @@ fn a_late_row_never_brings_an_ended_session_back() {
     play.at(SECOND, Command::EndSession { sid: sid.clone(), kind: Kind::Online });
     let end = row_of(&flush(&mut play, SECOND), &sid);
 
-    // Its end is a row of a higher version, so a late INSERT of a deposed leader is refused by the database.
+    // The end is a row with a higher version, so the database rejects a late INSERT by a deposed leader.
     assert!(end.ended && end.payload.is_empty() && end.version > late.version);
     assert!(end.expires >= late.expires, "the end stays for as long as the session would have");
     assert_eq!(load(&mut play, 2 * SECOND, &late), Loading::Ended);
     assert_eq!(load(&mut play, 2 * SECOND, &end), Loading::Ended);
-    // The row was read before the end, and is proposed when the end is forgotten.
+    // The row was read before the session ended, and is proposed after the tombstone is dropped.
     let read_at = play.state.applied;
     play.tick(11 * HOUR);
     assert_eq!(play.state.tally(Map::Tombstones).entries, 0, "over by itself");
@@ -277,7 +277,7 @@ fn only_the_clean_and_cold_are_evicted() {
     assert_eq!(evict(&mut play, 2 * MINUTE + SECOND, &sid), 0, "used lately");
     assert_eq!(play.state.evictable(0, 9).0, []);
 
-    // A use that the row does not show: it is written first.
+    // A use that the row does not reflect is written first.
     assert!(!mark(&play, &sid).is_dirty, "one use is not worth a write");
     play.at(5 * MINUTE, Command::Evict { keys: vec![key(&sid)] });
     assert!(mark(&play, &sid).is_dirty && play.alive(5 * MINUTE, &sid, Kind::Online).is_some());
@@ -361,7 +361,7 @@ fn a_load_that_races_an_end_or_an_eviction_of_its_slot_is_refused() {
 
     assert_eq!(load_at(&mut play, 3 * MINUTE, read_at, &row), Loading::Refused);
     assert_eq!(load(&mut play, 3 * MINUTE, &row), Loading::Loaded);
-    // Changed, flushed and evicted again: the old row is of the past.
+    // Changed, flushed and evicted again, so the old row is stale.
     let read_at = play.state.applied;
     play.at(4 * MINUTE, Command::AttachClient(attach(&sid, blog())));
     let newer = row_of(&flush(&mut play, 4 * MINUTE), &sid);
@@ -412,7 +412,7 @@ fn fences_reach_rows_that_are_not_in_memory() {
     let fence = RowKey::Fence { scope: of_state, kind: Kind::Online };
     assert!(written.iter().any(|row| row.key == fence && row.created == UnixMs(NOON.0 + 3 * MINUTE)));
 
-    // And fences that only the database knows.
+    // The same holds for fences that exist only in the database.
     let mut play = durable();
     let (sid, row) = evicted(&mut play);
     let at = UnixMs(NOON.0 + MINUTE);
@@ -481,7 +481,7 @@ fn a_row_that_would_outlive_its_session_is_ended() {
     };
     play.at(2 * MINUTE, Command::Touch(touch));
 
-    // The database is away all the time.
+    // The database is unavailable throughout.
     play.tick(8 * MINUTE);
 
     assert_eq!(play.alive(8 * MINUTE, &sid, Kind::Online), None);

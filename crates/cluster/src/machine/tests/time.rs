@@ -1,4 +1,4 @@
-//! Time: ends, touches, fences, and dropping what is over.
+//! Time: expiry, touches, fences, and dropping expired objects.
 
 use keyraft_model::{DurationMs, UnixMs, UserId};
 

@@ -1,4 +1,4 @@
-//! Commands of a version to come: carried, never applied, passed over only by name.
+//! Commands of a future version are stored and replicated, never applied, and skipped only by name.
 
 use super::kit::*;
 use crate::{
@@ -7,7 +7,7 @@ use crate::{
     shared::Shared,
 };
 
-/// An entry as a later version would write it: a command beyond the last one of this build.
+/// Builds an entry as a later version would write it, with a command that this build does not know.
 fn of_later() -> (Entry, Vec<u8>) {
     let known = Play::entry(0, 1, Body::Tick);
     let mut bytes = postcard::to_stdvec(&known).unwrap();

@@ -1,4 +1,4 @@
-//! What waits for somebody: logins, devices, pushed requests, notices, jobs, caches.
+//! Pending state: logins, device requests, pushed requests, logout notifications, job leases and cache invalidations.
 
 use keyraft_model::{DurationMs, UnixMs};
 
@@ -40,7 +40,7 @@ fn what_a_login_keeps_is_taken_once_and_goes_with_the_login() {
     assert_eq!(play.at(31 * MINUTE, put("d", vec![0; (16 << 10) + 1])), Outcome::Full);
 }
 
-/// A device of the shop that asks for a person; its code.
+/// Starts a device authorization request of the shop and returns the slot and hash of its device code.
 fn device(play: &mut Play, user_code: Hash) -> (u16, Hash) {
     let code = new_device_code(&lab(), &user_code);
     let device_code = crate::handle::digest([code.as_bytes()]);

@@ -1,4 +1,4 @@
-//! A table of memberships and what follows.
+//! A table of memberships and the changes planned for them.
 
 use super::*;
 
@@ -7,7 +7,7 @@ const PATIENCE: Patience = Patience { replace: Duration::from_secs(30), remove: 
 
 type Group = &'static [(char, u64)];
 
-/// `v` votes, `l` learns; a number is for how many seconds it has been silent.
+/// Creates a member: `v` is a voter and `l` a learner, unresponsive for `silent` seconds.
 fn seen(id: u64, name: &str, kind: char, silent: u64) -> Seen {
     Seen {
         id,
@@ -40,12 +40,12 @@ fn decide(members: &[Seen], replicas: Option<u64>) -> Option<Change> {
     })
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "as `next` gives it")]
+#[expect(clippy::unnecessary_wraps, reason = "matches the return type of `next`")]
 fn voters(ids: &[u64]) -> Option<Change> {
     Some(Change::Voters(ids.iter().copied().collect()))
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "as `next` gives it")]
+#[expect(clippy::unnecessary_wraps, reason = "matches the return type of `next`")]
 fn forget(ids: &[u64]) -> Option<Change> {
     Some(Change::Forget(ids.iter().copied().collect()))
 }
@@ -60,7 +60,7 @@ fn voters_are_one_three_or_five() {
         (&[('v', 0), ('v', 0), ('v', 0), ('l', 0)], None),
         (&[('v', 0), ('v', 0), ('v', 0), ('l', 0), ('l', 0)], voters(&[1, 2, 3, 4, 5])),
         (&[('v', 0), ('v', 0), ('v', 0), ('v', 0), ('v', 0), ('l', 0)], None),
-        // A learner that does not answer does not count.
+        // An unresponsive learner does not count.
         (&[('v', 0), ('l', 0), ('l', 5)], None),
     ];
     for (members, expected) in table {

@@ -20,17 +20,17 @@ pub struct Nodes {
     folders: BTreeMap<u64, Folder>,
     running: BTreeMap<u64, Cluster>,
     seeds: Vec<[u8; 32]>,
-    /// What is changed of each node's settings.
+    /// Adjusts each node's settings.
     adjust: fn(&mut Settings),
 }
 
 impl Nodes {
-    /// Starts that many.
+    /// Starts `count` nodes.
     pub async fn start(count: u64) -> Self {
         Self::start_with(count, |_| {}).await
     }
 
-    /// Starts that many with other settings than the usual.
+    /// Starts `count` nodes with adjusted settings.
     pub async fn start_with(count: u64, adjust: fn(&mut Settings)) -> Self {
         let members =
             (1..=count).map(|id| (id, Member::new(format!("node-{id}"), free_address().to_string())));
@@ -43,22 +43,22 @@ impl Nodes {
         nodes
     }
 
-    /// The node of that id.
+    /// Returns the node with this ID.
     pub fn node(&self, id: u64) -> &Cluster {
         &self.running[&id]
     }
 
-    /// The ids of those that run.
+    /// Returns the IDs of the running nodes.
     pub fn running(&self) -> Vec<u64> {
         self.running.keys().copied().collect()
     }
 
-    /// The seeds of the CA that nodes started from here on get.
+    /// Sets the CA seeds for nodes started from now on.
     pub fn set_seeds(&mut self, seeds: &[[u8; 32]]) {
         self.seeds = seeds.to_vec();
     }
 
-    /// What a node is told.
+    /// Returns a node's settings.
     pub fn settings(&self, id: u64) -> Settings {
         let member = &self.members[&id];
         let mut settings = Settings::new(self.folders[&id].path());
@@ -75,7 +75,7 @@ impl Nodes {
         settings
     }
 
-    /// Starts a node on the disk that it had.
+    /// Restarts a node on its existing disk.
     pub async fn resume(&mut self, id: u64) {
         let begun = Instant::now();
         loop {
@@ -84,7 +84,7 @@ impl Nodes {
                     self.running.insert(id, cluster);
                     return;
                 }
-                // The node before it is on its way out.
+                // The previous instance is still shutting down.
                 Err(Error::Storage(_) | Error::Network(_)) if begun.elapsed() < Duration::from_secs(10) => {
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }
@@ -93,17 +93,17 @@ impl Nodes {
         }
     }
 
-    /// Ends a node without a word to anybody.
+    /// Stops a node abruptly, without notifying its peers.
     pub fn kill(&mut self, id: u64) {
         self.running.remove(&id);
     }
 
-    /// Ends a node in order.
+    /// Shuts a node down gracefully.
     pub async fn stop(&mut self, id: u64) {
         self.running.remove(&id).unwrap().shutdown().await.unwrap();
     }
 
-    /// The leader, once there is one and a majority follows it.
+    /// Waits for a leader with a quorum and returns its ID.
     pub async fn leader(&self) -> u64 {
         let begun = Instant::now();
         loop {
@@ -117,7 +117,7 @@ impl Nodes {
         }
     }
 
-    /// Waits until that holds.
+    /// Waits until a condition holds.
     pub async fn until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
         let begun = Instant::now();
         while !holds(self) {
@@ -127,7 +127,7 @@ impl Nodes {
     }
 }
 
-/// Long enough for a machine that is busy with other tests.
+/// Returns timeouts that are long enough for a machine busy with other tests.
 pub fn patient() -> Timing {
     Timing {
         heartbeat: Duration::from_millis(200),
@@ -138,17 +138,17 @@ pub fn patient() -> Timing {
     }
 }
 
-/// An address that nobody listens at.
+/// Returns an unused address.
 pub fn free_address() -> SocketAddr {
     TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
 }
 
-/// A command asked until it is answered, as a browser would. What had no answer may have been done all the same.
+/// Retries a command until it gets a response, as a browser would. An attempt without a response may have been applied.
 pub async fn persist(cluster: &Cluster, command: Command) -> Outcome {
     insist(cluster, || command.clone()).await
 }
 
-/// What a node knows, once it may say so: one that has just started has not heard the leader yet.
+/// Waits for a view. A node that has just started has no leader contact yet.
 pub async fn view(cluster: &Cluster) -> View {
     let begun = Instant::now();
     loop {
@@ -162,7 +162,7 @@ pub async fn view(cluster: &Cluster) -> View {
     }
 }
 
-/// Asks for a new session until there is one: a second time under the same name would be refused.
+/// Retries starting a session, with a new ID each time because a repeated ID would be rejected.
 pub async fn start_session(cluster: &Cluster, user: &UserId, code: Option<Hash>) -> Outcome {
     insist(cluster, || Command::StartSession(start(user, code))).await
 }
@@ -172,7 +172,7 @@ async fn insist(cluster: &Cluster, ask: impl Fn() -> Command) -> Outcome {
     loop {
         match cluster.write(ask()).await {
             Ok(outcome) => return outcome,
-            // The nodes are in this process: who asks without a pause keeps them from finding a leader.
+            // The nodes run in this process, so retrying without a pause would starve the election.
             Err(Error::NoQuorum | Error::Timeout) if begun.elapsed() < Duration::from_secs(20) => {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }

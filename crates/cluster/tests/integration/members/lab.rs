@@ -18,10 +18,10 @@ use keyraft_cluster::{
     Patience, Registry, RegistryError, Settings, Status, Tls,
 };
 
-/// Long enough for a machine that is busy with other tests; reached only when something is wrong.
+/// A timeout long enough for a machine busy with other tests. It is reached only on failure.
 const LATEST: Duration = Duration::from_mins(1);
 
-/// What a database does for the cluster, in memory.
+/// An in-memory implementation of the cluster's registry.
 #[derive(Debug, Default)]
 pub struct Database {
     rows: Mutex<BTreeMap<u64, (ClusterRow, u64)>>,
@@ -95,7 +95,7 @@ impl Registry for Database {
 pub struct Lab {
     pub database: Arc<Database>,
     pub nodes: Vec<Node>,
-    /// Silence after which a node is removed where no file says how many there should be.
+    /// The time after which an unresponsive node is removed if there is no replicas file.
     pub remove_after: Duration,
     folder: PathBuf,
     ports: Vec<u16>,
@@ -116,16 +116,16 @@ impl Drop for Lab {
     }
 }
 
-/// Ports that are free now.
+/// Returns ports that are currently free.
 fn free_ports(count: usize) -> Vec<u16> {
     let held: Vec<_> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
     held.iter().map(|listener| listener.local_addr().unwrap().port()).collect()
 }
 
 impl Lab {
-    /// So many nodes, none of which runs yet.
+    /// Creates `count` nodes without starting them.
     pub fn new(count: usize) -> Self {
-        // What the nodes say, where `RUST_LOG` asks for it; the first test of the process sets it up.
+        // Log the nodes' output if `RUST_LOG` is set. The first test in the process installs the subscriber.
         drop(
             tracing_subscriber::fmt()
                 .with_env_filter(tracing_subscriber::EnvFilter::from_default_env())
@@ -144,7 +144,7 @@ impl Lab {
         Self { database: Arc::default(), nodes, remove_after: Duration::from_mins(10), folder, ports }
     }
 
-    /// A port that no node has had.
+    /// Returns a port that no node has used.
     pub fn spare_port(&self, number: usize) -> u16 {
         self.ports[self.nodes.len() + number]
     }
@@ -213,12 +213,12 @@ impl Lab {
         self.nodes[place].cluster.as_ref().unwrap()
     }
 
-    /// The status as that node tells it.
+    /// Returns the status as this node reports it.
     pub async fn status(&self, place: usize) -> Status {
         self.cluster(place).status().await.unwrap()
     }
 
-    /// Waits until the status is as it should be.
+    /// Waits until the status satisfies a condition.
     pub async fn until(&self, place: usize, what: &str, is_so: impl Fn(&Status) -> bool) -> Status {
         let mut last = Status::default();
         let began = Instant::now();
@@ -229,7 +229,7 @@ impl Lab {
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        panic!("{what} did not come to pass: {last:#?}");
+        panic!("timed out waiting until {what}: {last:#?}");
     }
 
     pub fn wipe(&self, place: usize) {
@@ -241,7 +241,7 @@ impl Lab {
     }
 }
 
-/// Names of the voters, sorted.
+/// Returns the sorted names of the voters.
 pub fn voters(status: &Status) -> Vec<String> {
     let mut names: Vec<String> = status
         .nodes
@@ -253,7 +253,7 @@ pub fn voters(status: &Status) -> Vec<String> {
     names
 }
 
-/// Waits until something is so.
+/// Waits until a condition holds.
 pub async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> Result<(), String>) {
     let began = Instant::now();
     let mut why = String::new();
@@ -267,7 +267,7 @@ pub async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> Result<(), S
     panic!("not in {LATEST:?}: {what}: {why}");
 }
 
-/// Copies a folder with all that is in it.
+/// Copies a folder recursively.
 pub fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {

@@ -73,7 +73,7 @@ fn no_account_page_runs_inline_script_or_style() {
     }
 }
 
-/// With `KEYRAFT_PAGES` naming a folder, the pages and their files land there, to be looked at in a browser.
+/// If `KEYRAFT_PAGES` names a directory, the pages and their assets are written there for inspection in a browser.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "a test may block its thread")]
 fn every_page_is_whole_in_every_language() {

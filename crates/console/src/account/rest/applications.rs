@@ -1,4 +1,4 @@
-//! Which applications the person uses, and what they may see.
+//! The user's applications and consents.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -11,8 +11,8 @@ use serde_json::{Map, Value, json};
 use super::{Call, MANAGES_CONSENT, READS_APPLICATIONS, READS_CONSENT, Refusal, Reply};
 use crate::account::ALL_KINDS;
 
-/// `GET /applications`: those that he is signed in to, holds offline tokens of, or allowed something, and those
-/// that everybody is shown.
+/// `GET /applications`: the clients with a session, offline token or consent of the user, and those that are always
+/// listed.
 pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     call.require(READS_APPLICATIONS)?;
     let (realm, user) = (&call.bearer.realm.realm.id, &call.bearer.user.user.id);
@@ -31,7 +31,7 @@ pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     for id in all {
         let Some(client) = call.core.client_by_id(&call.bearer.realm, &id).await? else { continue };
         let client = &client.client;
-        // One without a name is not found by any.
+        // A client without a name matches no search.
         let is_named =
             |wanted: &String| client.name.as_ref().is_some_and(|name| name.to_lowercase().contains(wanted));
         if client.bearer_only || !wanted.as_ref().is_none_or(is_named) {
@@ -71,7 +71,7 @@ fn one(call: &Call, client: &Client, in_use: bool, offline: bool, consent: Optio
     shown.into()
 }
 
-/// Where the application lives: its base URL, which may begin where its root ends.
+/// Returns the client's base URL, resolved against its root URL if it is relative.
 fn effective_url(call: &Call, client: &Client) -> Option<String> {
     let base = client.base_url.as_deref().filter(|url| !url.is_empty())?;
     if !base.starts_with('/') {
@@ -107,7 +107,7 @@ pub(super) async fn consent(call: &Call, client_id: &str) -> Result<Reply, Refus
     })
 }
 
-/// `PUT` and `POST /applications/{clientId}/consent`: what is allowed from now on, and nothing else.
+/// `PUT` and `POST /applications/{clientId}/consent`: replaces the granted scopes.
 pub(super) async fn grant(call: &Call, client_id: &str) -> Result<Reply, Refusal> {
     call.require(MANAGES_CONSENT)?;
     let client = named(call, client_id).await?;
@@ -133,11 +133,11 @@ pub(super) async fn grant(call: &Call, client_id: &str) -> Result<Reply, Refusal
     let names: Vec<_> = call.bearer.realm.scopes_of(&scopes).map(|scope| scope.name.as_str()).collect();
     call.event(kind, &[("granted_client", client_id), ("scope", &names.join(" "))]);
     let consent = call.core.consent(realm, user, &client.client.id).await?;
-    let consent = consent.ok_or_else(|| Error::Internal("a consent that was given is gone".into()))?;
+    let consent = consent.ok_or_else(|| Error::Internal("consent not found after it was granted".into()))?;
     Ok(Reply::UncachedJson(described(call, &consent)))
 }
 
-/// `DELETE /applications/{clientId}/consent`: takes it back, and with it the application's tokens.
+/// `DELETE /applications/{clientId}/consent`: revokes the consent and the client's tokens.
 pub(super) async fn revoke(call: &Call, client_id: &str) -> Result<Reply, Refusal> {
     call.require(MANAGES_CONSENT)?;
     let client = named(call, client_id).await?;

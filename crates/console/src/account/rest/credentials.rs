@@ -1,4 +1,4 @@
-//! What the person proves himself with.
+//! The user's credentials.
 
 use http::StatusCode;
 use keyraft_core::{Error, required_actions::Action};
@@ -11,16 +11,16 @@ use serde_json::{Map, Value, json};
 
 use super::{Call, MANAGES, READS_PROFILE, Refusal, Reply};
 
-/// A kind of credential as account pages show it.
+/// A credential type, as the account API describes it.
 struct Kind {
     name: &'static str,
     category: &'static str,
     display: &'static str,
     help: &'static str,
     icon: &'static str,
-    /// The action that sets the first one up, and another.
+    /// The required action that creates a credential of this type.
     create: Option<Action>,
-    /// The action that replaces it.
+    /// The required action that updates it.
     update: Option<Action>,
     removable: bool,
 }
@@ -63,7 +63,7 @@ pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
         shown.insert("helptext".into(), kind.help.into());
         shown.insert("iconCssClass".into(), kind.icon.into());
         let of_kind: Vec<_> = held.iter().filter(|credential| credential.kind == kind.name).collect();
-        // A password that is there is replaced; one that is not is made the same way.
+        // The update action also creates the first password.
         let (create, update) = match (kind.update, of_kind.is_empty()) {
             (Some(update), true) => (Some(update), None),
             (update, _) => (kind.create, update),
@@ -82,13 +82,13 @@ pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     Ok(Reply::Json(shown.collect()))
 }
 
-/// Whether the realm has an action switched on.
+/// Whether a required action is enabled in the realm.
 fn is_on(call: &Call, action: Action) -> bool {
     let known = &call.bearer.realm.required_actions;
     known.iter().any(|known| known.enabled && known.alias == action.alias())
 }
 
-/// How a credential is checked, never what it is.
+/// Returns a credential's metadata, never its secret.
 fn described(credential: &Credential) -> Value {
     let mut shown = Map::new();
     shown.insert("id".into(), credential.id.as_str().into());
@@ -121,7 +121,7 @@ pub(super) async fn label(call: &Call, id: &str) -> Result<Reply, Refusal> {
     }
 }
 
-/// `DELETE /credentials/{id}`: a second factor; a password is only ever replaced.
+/// `DELETE /credentials/{id}`: removes a second factor. A password can only be replaced.
 pub(super) async fn remove(call: &Call, id: &str) -> Result<Reply, Refusal> {
     call.require(MANAGES)?;
     let held = call.core.credentials(&call.bearer.realm.realm.id, &call.bearer.user.user.id).await?;
@@ -147,7 +147,10 @@ pub(super) async fn remove(call: &Call, id: &str) -> Result<Reply, Refusal> {
     Ok(Reply::Nothing)
 }
 
-/// Judged by the flows of the realm and of its clients. The session says what was reached: a mapper can write any `acr`.
+/// Whether the session's level of authentication allows removing the credential, according to the realm's and clients'
+/// flows.
+///
+/// The level comes from the session, because a mapper can write any `acr`.
 async fn is_level_enough(call: &Call, kind: &str) -> Result<bool, Error> {
     let realm = &call.bearer.realm;
     let (session, now) = (call.bearer.session.as_deref(), call.core.sessions.view().await?.now());

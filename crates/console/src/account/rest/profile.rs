@@ -1,4 +1,4 @@
-//! Who the person is, and changing that.
+//! Reads and updates the user's profile.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 
 use super::{Call, MANAGES, READS_GROUPS, READS_PROFILE, Refusal, Reply};
 
-/// Members of Keycloak's `UserRepresentation` of this API.
+/// The fields of Keycloak's `UserRepresentation` in this API.
 const MEMBERS: [&str; 9] = [
     "id",
     "username",
@@ -63,7 +63,7 @@ fn metadata(call: &Call, profile: &UserProfile) -> Value {
         {
             attribute.insert("readOnly".into(), true.into());
         }
-        // The original says of the address alone that it has no annotations.
+        // Keycloak sends empty annotations only for the email address.
         if attribute.get("name") == Some(&user_attribute::EMAIL.into())
             && !attribute.contains_key("annotations")
         {
@@ -73,7 +73,7 @@ fn metadata(call: &Call, profile: &UserProfile) -> Value {
     metadata
 }
 
-/// `POST /`: the profile whole.
+/// `POST /`: expects the full profile.
 pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
     call.require(MANAGES)?;
     let bad = |error: &str, description: &str| {
@@ -94,14 +94,14 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
     let change = Change {
         editor: Editor::User,
         stored: Some(&stored),
-        given: &wanted,
+        submitted: &wanted,
         username_editable: realm.realm.edit_username_allowed,
         email_as_username: realm.realm.registration_email_as_username,
         scopes: &call.bearer.scopes,
     };
     let checked = profile.check(&change);
     let mut faults = as_told_to_owner(checked.as_ref().err().cloned().unwrap_or_default());
-    // A login may ask for a first address; a token may not give one.
+    // A login may prompt for a first email address, but a token may not set one.
     if !profile.is_email_fixed(&stored) && profile.is_email_fixed(&wanted) {
         faults.push(fault(user_attribute::EMAIL, "error-user-attribute-read-only"));
     }
@@ -117,7 +117,7 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
     if !faults.is_empty() {
         return Err(Refusal::Body(status, told(profile, &faults)));
     }
-    // Again over what is stored by then: what came meanwhile and is not named here stays.
+    // Merges again into the latest stored attributes, so that concurrent changes to other attributes are kept.
     let over = |stored: &MultiAttributes| typed(given, stored);
     match call.core.update_own_profile(&call.actor, realm, &user.id, &call.bearer.scopes, over).await {
         Ok(()) => {}
@@ -136,7 +136,7 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
     Ok(Reply::Nothing)
 }
 
-/// What a representation means: its members over what is stored of attributes that it does not name.
+/// Merges a representation into the stored attributes, keeping those that it does not mention.
 fn typed(given: &Map<String, Value>, stored: &MultiAttributes) -> MultiAttributes {
     let texts = |value: &Value| -> Vec<String> {
         match value {
@@ -158,7 +158,7 @@ fn typed(given: &Map<String, Value>, stored: &MultiAttributes) -> MultiAttribute
             Some(value) => {
                 typed.insert(name.to_owned(), texts(value));
             }
-            // A name that is not sent stays.
+            // An omitted username is kept.
             None if name == user_attribute::USERNAME => {
                 typed.extend(stored.get(name).map(|values| (name.to_owned(), values.clone())));
             }
@@ -168,7 +168,7 @@ fn typed(given: &Map<String, Value>, stored: &MultiAttributes) -> MultiAttribute
     typed
 }
 
-/// The original tells a person twice of a missing address and of a name that is not his to change.
+/// Duplicates the errors that Keycloak reports twice: a missing email address and a read-only username.
 fn as_told_to_owner(faults: Vec<Fault>) -> Vec<Fault> {
     let mut told = Vec::with_capacity(faults.len());
     for found in faults {
@@ -240,7 +240,7 @@ pub(super) async fn groups(call: &Call) -> Result<Reply, Refusal> {
     Ok(Reply::Json(shown.collect()))
 }
 
-/// `GET /supportedLocales`: for everybody who is let in, whether or not the realm uses them at present.
+/// `GET /supportedLocales`: for any authenticated caller, even if internationalization is disabled.
 pub(super) fn locales(call: &Call) -> Reply {
     let supported = &call.bearer.realm.realm.supported_locales;
     let mut tags: Vec<&str> = supported.iter().flatten().map(String::as_str).collect();

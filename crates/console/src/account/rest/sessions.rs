@@ -1,4 +1,4 @@
-//! Where the person is signed in, and ending that.
+//! Lists and ends the user's sessions.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
     Ok(Reply::Json(shown.into()))
 }
 
-/// `GET /sessions/devices`: the same and the offline ones, by the system that they are on.
+/// `GET /sessions/devices`: online and offline sessions, grouped by operating system.
 pub(super) async fn devices(call: &Call) -> Result<Reply, Refusal> {
     call.require(READS_PROFILE)?;
     let mut devices: Vec<Device> = Vec::new();
@@ -65,13 +65,13 @@ impl Device {
     }
 }
 
-/// What the session's browser said of its system.
+/// Returns the operating system that the session's user agent reported.
 fn system(session: &UserSession) -> String {
     let noted = session.notes.get(device::NOTE).and_then(|name| name.split_once('/'));
     noted.map(|(_, system)| system).filter(|system| !system.is_empty()).unwrap_or("Other").to_owned()
 }
 
-/// `DELETE /sessions`: the others; with `current=true` this one too.
+/// `DELETE /sessions`: ends all other sessions, and with `current=true` this one too.
 pub(super) async fn end_all(call: &Call) -> Result<Reply, Refusal> {
     call.require(MANAGES)?;
     let with_own = call.ask.query.get("current") == Some("true");
@@ -79,7 +79,7 @@ pub(super) async fn end_all(call: &Call) -> Result<Reply, Refusal> {
     Ok(Reply::Nothing)
 }
 
-/// `DELETE /sessions/{id}`: one of his own; another's is none.
+/// `DELETE /sessions/{id}`: ends one of the user's sessions. Another user's session is ignored.
 pub(super) async fn end(call: &Call, sid: &str) -> Result<Reply, Refusal> {
     call.require(MANAGES)?;
     end_chosen(call, |session| session.sid == sid).await?;

@@ -21,7 +21,7 @@ pub(super) const PROVIDER: Row = Row {
     },
 };
 
-/// Where a client keeps the URIs of a field.
+/// The location of a field's URIs in a client.
 #[derive(Clone, Copy)]
 enum Location {
     /// In the representation's field of the same name.

@@ -1,4 +1,4 @@
-//! Flows without a store.
+//! Tests of the in-memory flow operations.
 
 use super::*;
 
@@ -14,7 +14,7 @@ fn config(alias: &str) -> AuthenticatorConfig {
     AuthenticatorConfig { alias: alias.to_owned(), ..AuthenticatorConfig::default() }
 }
 
-/// `door` with a step that is configured, and a sub-flow `room` with a step.
+/// Returns the flow `door` with one configured execution, and its sub-flow `room` with one execution.
 fn door() -> (Flows, FlowId) {
     let mut flows = Flows::default();
     let door = flows.add(&new("door")).expect("is free");

@@ -9,7 +9,7 @@ use crate::{
         edit::{self, list, object},
     },
     federation::USER_STORAGE,
-    image::Representation,
+    realm_data::Representation,
 };
 
 /// `providerType` of the mappers of an LDAP provider.

@@ -10,7 +10,7 @@ use crate::{
         edit::{self, each, list, object},
         flows,
     },
-    image::Representation,
+    realm_data::Representation,
 };
 
 const REDIRECTOR: &str = "identity-provider-redirector";

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::{
     contents::{edit, flows},
-    image::Representation,
+    realm_data::Representation,
 };
 
 /// The required actions whose names are matched without regard to case. Before Keycloak 21 the last was lower case.
@@ -141,7 +141,7 @@ fn templates(given: &mut Representation) {
     }
 }
 
-/// Puts the scopes that were templates beside the realm's own, once those are there.
+/// Appends the client scopes that were converted from templates, once the realm's own exist.
 pub(super) fn place_templates(given: &mut Representation) {
     let Some(Value::Array(templates)) = given.remove("_templates") else { return };
     if let Some(Value::Array(scopes)) = given.get_mut("clientScopes") {
@@ -149,7 +149,7 @@ pub(super) fn place_templates(given: &mut Representation) {
     }
 }
 
-/// An `OPTIONAL` execution became a conditional sub-flow: asked of those who have it.
+/// Converts each `OPTIONAL` execution to a conditional sub-flow, which runs for the users who have its credential.
 fn optional_executions(given: &mut Representation) {
     let mut made = Vec::new();
     edit::each(given, flows::ALL).for_each(|flow| {

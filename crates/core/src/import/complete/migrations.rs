@@ -5,7 +5,7 @@ use keyraft_model::action_id;
 use super::Version;
 use crate::{
     contents::{self, edit, roles, scopes},
-    image::Representation,
+    realm_data::Representation,
 };
 
 mod actions;

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     Error,
-    image::Representation,
+    realm_data::Representation,
     import::{MaskedSecrets, shape::wrong, users::PLACE},
     json::{
         self,

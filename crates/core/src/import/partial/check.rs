@@ -1,4 +1,4 @@
-//! Nobody imports more authority than he has, and nobody replaces what has more.
+//! Prevents privilege escalation through a partial import.
 
 use keyraft_model::ClientUuid;
 
@@ -10,7 +10,7 @@ use crate::{
 };
 
 impl Core {
-    /// Refuses to replace what has more authority than the caller.
+    /// Rejects replacing an entity that has a permission that the caller lacks.
     pub(super) async fn may_replace(
         &self,
         view: &RealmView,
@@ -46,7 +46,7 @@ impl Core {
         Ok(())
     }
 
-    /// Refuses what would give more authority than the caller has.
+    /// Rejects an import that would grant a permission that the caller lacks.
     pub(super) async fn may_give_all(
         &self,
         view: &RealmView,
@@ -78,7 +78,7 @@ impl Core {
             }
         }
         for entry in &built.clients {
-            // A client of that name would stand for a realm.
+            // A client with such a name would count as a realm management client.
             let id = &entry.client.client_id;
             if client_id_of.iter().all(|(other, _)| other != id)
                 && (id == crate::actor::REALM_MANAGEMENT

@@ -1,4 +1,4 @@
-//! What a partial import finds there already, and what becomes of it.
+//! Plans a partial import against the existing entities.
 
 use keyraft_model::{ClientUuid, Rest, RoleId, UserId};
 use keyraft_store::users as user_rows;
@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl Core {
-    /// Finds what is there already, and decides what becomes of it.
+    /// Finds the entities that already exist and decides the action for each.
     pub(super) async fn plan(
         &self,
         view: &RealmView,
@@ -117,7 +117,7 @@ impl Core {
         Ok(plan)
     }
 
-    /// The user of that name, or of that address where each is one user's.
+    /// Finds the user with that username, or with that email address if addresses are unique.
     async fn user_there(&self, view: &RealmView, given: &Rest, name: &str) -> Result<Option<UserId>, Error> {
         let of = &view.realm.id;
         if let Some(found) = user_rows::find_by_username(&self.store, of, name).await? {
@@ -132,7 +132,7 @@ impl Core {
     }
 }
 
-/// A member without which Keycloak falls over.
+/// Returns a required field. Keycloak fails with an exception without it.
 fn needed<'a>(given: &'a Rest, name: &str) -> Result<&'a str, Error> {
     let text = text(given, name).filter(|text| !text.is_empty());
     text.ok_or_else(|| invalid(name, format!("an imported thing has no {name}")))
@@ -157,7 +157,7 @@ fn plan_one<I: Clone + AsId>(
     }
 }
 
-/// Something that results name by its id.
+/// An id as the results show it.
 trait AsId {
     fn as_id(&self) -> String;
 }
@@ -173,7 +173,7 @@ impl AsId for () {
     }
 }
 
-/// Says the id of what was skipped last, where it is kept in a document.
+/// Sets the id of the last skipped entity, for entities that are stored as JSON in the realm.
 fn name_skipped(skipped: &mut [Done], is_skipped: bool, id: Option<String>) {
     if let (Some(last), Some(id), true) = (skipped.last_mut(), id, is_skipped) {
         last.id = id;

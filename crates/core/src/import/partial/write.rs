@@ -1,4 +1,4 @@
-//! Makes entities of what a partial import brings, and writes them.
+//! Builds and writes the entities of a partial import.
 
 use keyraft_model::{ClientUuid, Rest, RoleId};
 use keyraft_store::{
@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 use super::{Built, Plan, Planned};
 use crate::{
     Error, RealmView, brokers,
-    image::UserImage,
+    realm_data::UserImage,
     import::{clients, clients::RealmScopes, groups, names::Names, roles, scopes, users},
 };
 
-/// Names of the realm as it will be before anything new is in it.
+/// Returns the realm's names without the entities that are replaced, and before new ones are added.
 fn names_of(view: &RealmView, plan: &Plan, client_id_of: &[(String, ClientUuid)]) -> Names {
     let mut names = Names::default();
     let gone = |id: &ClientUuid| plan.clients.iter().any(|planned| planned.replaces.as_ref() == Some(id));
@@ -134,7 +134,7 @@ pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -
     }
     if !built.roles.is_empty() || !built.groups.is_empty() {
         // Cached users still name deleted roles and groups, and would hold one that comes back with its old id.
-        realms::read_anew(tx, of);
+        realms::invalidate(tx, of);
     }
     for entry in &built.clients {
         client_rows::insert(tx, of, &entry.client).await?;

@@ -6,7 +6,7 @@ use keyraft_store::{
     role_lists, roles, users,
 };
 
-use crate::{image::RealmImage, import::complete};
+use crate::{realm_data::RealmImage, import::complete};
 
 /// Writes every entity of `migrated` that is new or differs. Migrations delete only flows and required actions.
 pub(super) async fn differences(tx: &Tx, stored: &RealmImage, migrated: &RealmImage) -> Result<(), Error> {

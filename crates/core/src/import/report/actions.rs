@@ -4,7 +4,7 @@ use keyraft_model::action_id;
 
 use super::users::Samples;
 use crate::{
-    image::RealmImage,
+    realm_data::RealmImage,
     required_actions::{Action, unknown_providers},
     settings::{Provider, required_actions::ACTIONS},
     support::Support,

@@ -2,7 +2,7 @@
 
 use crate::{
     flows::providers::{self, Kind},
-    image::RealmImage,
+    realm_data::RealmImage,
 };
 
 pub(super) fn clients(image: &RealmImage, unbuilt: &mut Vec<String>) {

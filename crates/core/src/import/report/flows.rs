@@ -5,7 +5,7 @@ use keyraft_model::{Execution, Flow, FlowId, Requirement};
 use crate::{
     client_policies::selected_flows,
     flows::providers::{self, Config},
-    image::RealmImage,
+    realm_data::RealmImage,
     support::Support,
 };
 

@@ -4,7 +4,7 @@ use keyraft_crypto::keys::KeyMaterial;
 use keyraft_model::component::KEY_PROVIDER;
 
 use super::users::{Sample, Samples};
-use crate::{federation, image::RealmImage};
+use crate::{federation, realm_data::RealmImage};
 
 /// The effect of a federation provider that is not built.
 const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
@@ -16,7 +16,7 @@ pub(super) fn providers(image: &RealmImage, unbuilt: &mut Vec<String>) {
     for alias in image.parts.realm.identity_providers().map(|broker| broker.alias) {
         unbuilt.push(format!("identity provider {alias:?}: signing in through others is not built"));
     }
-    if let Some(old) = image.parts.realm.rest.get("userFederationProviders").and_then(|list| list.as_array())
+    if let Some(old) = image.parts.realm.extra.get("userFederationProviders").and_then(|list| list.as_array())
     {
         unbuilt.extend(old.iter().map(|provider| {
             let name = provider["displayName"].as_str().unwrap_or_default();
@@ -79,6 +79,6 @@ pub(super) fn keys_and_listeners(image: &RealmImage, ignored: &mut Vec<String>) 
         ));
     }
     for listener in image.parts.realm.events_listeners.iter().filter(|name| *name != LISTENER) {
-        ignored.push(format!("eventsListeners: {listener:?} is not built; it hears of no event"));
+        ignored.push(format!("eventsListeners: {listener:?} is not built; it receives no events"));
     }
 }

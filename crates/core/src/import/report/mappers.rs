@@ -3,7 +3,7 @@
 use keyraft_model::ProtocolMapper;
 
 use crate::{
-    image::RealmImage,
+    realm_data::RealmImage,
     mappers::{blocks_tokens, bounds},
     settings::{Provider, mappers::MAPPERS},
     support::Support,

@@ -2,7 +2,7 @@
 
 use crate::{
     client_policies::unenforced,
-    image::RealmImage,
+    realm_data::RealmImage,
     policies::password::PasswordPolicy,
     settings::{
         Provider,
@@ -29,6 +29,6 @@ pub(super) fn registration_policies(image: &RealmImage, unbuilt: &mut Vec<String
 
 pub(super) fn password_policies(image: &RealmImage, unbuilt: &mut Vec<String>) {
     for policy in PasswordPolicy::unkept(image.parts.realm.password_policy.as_deref().unwrap_or_default()) {
-        unbuilt.push(format!("passwordPolicy: {policy:?} cannot be kept; no new password is accepted"));
+        unbuilt.push(format!("passwordPolicy: {policy:?} cannot be enforced; no new password is accepted"));
     }
 }

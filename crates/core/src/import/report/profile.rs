@@ -1,6 +1,6 @@
 //! Reports a user profile that cannot be read, and validators that cannot run.
 
-use crate::{image::RealmImage, user_profile::UserProfile};
+use crate::{realm_data::RealmImage, user_profile::UserProfile};
 
 pub(super) fn profile(image: &RealmImage, unbuilt: &mut Vec<String>) {
     let profile = UserProfile::of(&image.parts.components);

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::few;
 use crate::{
     contents,
-    image::RealmImage,
+    realm_data::RealmImage,
     settings::{Settings, client, realm},
     support::Support,
 };

@@ -1,7 +1,7 @@
 //! Reports fields that Keyraft does not know, and only stores and exports.
 
 use crate::{
-    image::RealmImage,
+    realm_data::RealmImage,
     settings::{Settings, realm::FIELDS},
 };
 

@@ -7,7 +7,7 @@ use keyraft_model::credential_type;
 use super::{FEW, Report, actions, integrations};
 use crate::{
     federation,
-    image::{RealmImage, UserImage},
+    realm_data::{RealmImage, UserImage},
     required_actions::Action,
 };
 
@@ -106,7 +106,7 @@ impl Tally {
         for (kind, owners) in &self.credentials {
             report
                 .unbuilt
-                .push(format!("credentials of kind {kind:?} are not built and sign nobody in: {owners}"));
+                .push(format!("credentials of kind {kind:?} are not built and cannot be used to sign in: {owners}"));
         }
         actions::owed(image, &self.actions, &mut report.unbuilt);
         report.kept.extend(self.unknown.iter().map(|(path, owners)| format!("$.users[*].{path} ({owners})")));

@@ -11,7 +11,7 @@ use super::{
     server::segment,
 };
 
-/// The objects that a pass knows.
+/// The server's objects that a pass has read or created.
 #[derive(Default)]
 pub(super) struct Catalog {
     /// Lists by path.
@@ -26,7 +26,7 @@ pub(super) struct Catalog {
 }
 
 impl Pass<'_> {
-    /// A list, from memory if it was read before.
+    /// Returns a list, from the cache if it was read before.
     pub(super) async fn known(&mut self, path: &str) -> anyhow::Result<&[Value]> {
         if !self.catalog.lists.contains_key(path) {
             let objects = self.list(&format!("{path}?briefRepresentation=false")).await?;
@@ -35,7 +35,7 @@ impl Pass<'_> {
         Ok(&self.catalog.lists[path])
     }
 
-    /// The object of a list with that value in a field.
+    /// Finds the object in a list that has the given value in a field.
     pub(super) async fn lookup(
         &mut self,
         path: &str,
@@ -50,14 +50,14 @@ impl Pass<'_> {
         self.catalog.lists.entry(path.to_owned()).or_default().push(object);
     }
 
-    /// Has a list read again after a write.
+    /// Invalidates a cached list after a write.
     pub(super) fn forget(&mut self, path: &str) {
         if self.writes() {
             self.catalog.lists.remove(path);
         }
     }
 
-    /// The path of a client.
+    /// Returns the path of a client.
     pub(super) async fn client_path(&mut self, client_id: &str) -> anyhow::Result<Option<String>> {
         let client = find(self.known("clients").await?, "clientId", client_id);
         Ok(client.map(|client| path_of("clients", client)))
@@ -84,7 +84,7 @@ impl Pass<'_> {
     }
 }
 
-/// The path of an object below its list.
+/// Returns the path of an object below its list.
 pub(super) fn path_of(list: &str, object: &Value) -> String {
     format!("{list}/{}", segment(text(object, "id")))
 }

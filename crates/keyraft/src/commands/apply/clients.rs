@@ -121,7 +121,7 @@ async fn update_one(pass: &mut Pass<'_>, client: Node<'_>, has: &Value) -> anyho
     scopes::assign(pass, (&assignment("default"), &assignment("optional")), Some(protocol)).await
 }
 
-/// The file's fields that the server returns as they were written.
+/// Returns the file's fields that the server returns as they were written.
 fn comparable(client: Node<'_>, has: &Value) -> Value {
     let mut wanted = without(&client.wanted(&SEPARATE), &NOT_COMPARED);
     retain(wanted.get_mut("attributes"), |name| !SERVER_ATTRIBUTES.contains(&name));
@@ -153,7 +153,7 @@ fn check(pass: &Pass<'_>, client: &Value) -> anyhow::Result<()> {
     pass.preview.check_client(body).with_context(|| format!("client {}", text(client, "clientId")))
 }
 
-/// The flow overrides that must change, with the server's IDs. A file names flows by its own IDs or by alias.
+/// Returns the flow overrides that must change, with the server's IDs. A file names flows by its own IDs or by alias.
 async fn overrides(
     pass: &mut Pass<'_>,
     client: Node<'_>,

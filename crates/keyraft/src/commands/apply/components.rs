@@ -22,7 +22,7 @@ struct Family<'a> {
     kind: &'a str,
     parent: &'a str,
     wanted: &'a [Value],
-    /// The same list in the file; `null` if a migration has made it.
+    /// The same list in the file; `null` if a migration created it.
     in_file: &'a Value,
 }
 
@@ -119,7 +119,8 @@ fn is_same(kind: &str, wanted: &Value, has: &Value, all: &[Value]) -> bool {
             || wanted["subType"].is_null() && is_unambiguous())
 }
 
-/// The settings that can be compared. Servers hide those that a provider does not declare, such as a generated key.
+/// Returns the settings that can be compared. Servers hide those that a provider does not declare, such as a generated
+/// key.
 fn comparable(kind: &str, wanted: &Value, has: &Value) -> Value {
     let mut config = wanted["config"].clone();
     if let Some(provider) = provider(kind, text(wanted, "providerId")) {

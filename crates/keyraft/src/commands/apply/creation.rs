@@ -1,4 +1,4 @@
-//! Creates a realm in one request, which the server handles as an import: all of it or nothing.
+//! Creates a realm in one request, which the server handles as an atomic import.
 
 use std::collections::HashMap;
 
@@ -64,7 +64,7 @@ fn remove_users(realm: &mut Value) {
     }
 }
 
-/// Replaces the aliases in clients' flow overrides by IDs, because Keycloak takes only those.
+/// Replaces the aliases in clients' flow overrides with IDs, because Keycloak accepts only IDs.
 fn refer_to_flows_by_id(realm: &mut Value) {
     let flows = realm.get_mut("authenticationFlows").and_then(Value::as_array_mut).into_iter().flatten();
     for flow in flows.filter_map(Value::as_object_mut) {

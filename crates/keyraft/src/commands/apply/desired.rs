@@ -14,27 +14,27 @@ use super::{
     schema::{self, REALM},
 };
 
-/// The elements of an array; none for any other value.
+/// Returns the elements of an array; none for any other value.
 pub(super) fn list(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
-/// The fields of an object; none for any other value.
+/// Returns the fields of an object; none for any other value.
 pub(super) fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()
 }
 
-/// The strings of an array.
+/// Returns the strings of an array.
 pub(super) fn strings(value: &Value) -> Vec<&str> {
     list(value).iter().filter_map(Value::as_str).collect()
 }
 
-/// A string field, or an empty string.
+/// Returns a string field, or an empty string.
 pub(super) fn text<'a>(object: &'a Value, name: &str) -> &'a str {
     object[name].as_str().unwrap_or_default()
 }
 
-/// The first object with that value in a field.
+/// Finds the first object that has the given value in a field.
 pub(super) fn find<'a>(objects: &'a [Value], key: &str, name: &str) -> Option<&'a Value> {
     objects.iter().find(|object| object[key] == name)
 }
@@ -46,7 +46,7 @@ pub(super) fn retain(object: Option<&mut Value>, mut keep: impl FnMut(&str) -> b
     }
 }
 
-/// A copy of an object without some fields.
+/// Returns a copy of an object without the named fields.
 pub(super) fn without(object: &Value, names: &[&str]) -> Value {
     let kept = fields(object).filter(|(name, _)| !names.contains(&name.as_str()));
     kept.map(|(name, value)| (name.clone(), value.clone())).collect::<Map<_, _>>().into()
@@ -116,7 +116,7 @@ fn move_user_profile(file: &mut Value) {
     }
 }
 
-/// The same place in each form of a realm. A form that lacks the place has `null`.
+/// The same JSON path in each form of a realm. A form that lacks the path has `null`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Node<'a> {
     pub(super) file: &'a Value,
@@ -131,17 +131,17 @@ impl<'a> Node<'a> {
         Self { file: &file[name], full: &full[name], unmigrated: &unmigrated[name], stock: &stock[name] }
     }
 
-    /// Whether the file has this place.
+    /// Whether the file has this path.
     pub(super) fn is_mentioned(self) -> bool {
         !self.file.is_null()
     }
 
-    /// A string field of the migrated object.
+    /// Returns a string field of the migrated object.
     pub(super) fn text(self, name: &str) -> &'a str {
         text(self.full, name)
     }
 
-    /// The objects of this list that the file has, or that a migration has made of other parts of it.
+    /// Returns the objects of this list that the file has, or that a migration derived from other parts of the file.
     pub(super) fn objects(self, key: &str) -> Vec<Self> {
         let index = |objects: &'a Value| -> HashMap<&str, &'a Value> {
             list(objects).iter().map(|object| (text(object, key), object)).collect()
@@ -161,7 +161,7 @@ impl<'a> Node<'a> {
         list(self.full).iter().filter_map(node).collect()
     }
 
-    /// The fields that the file sets, other than `except`.
+    /// Returns the fields that the file sets, other than `except`.
     pub(super) fn wanted(self, except: &[&str]) -> Value {
         let mut wanted = Map::new();
         for (name, value) in fields(self.full).filter(|(name, _)| !except.contains(&name.as_str())) {

@@ -77,7 +77,7 @@ pub(super) fn is_nothing(value: &Value) -> bool {
     }
 }
 
-/// One line for each field that would change.
+/// Returns one line for each field that would change.
 pub(super) fn lines(wanted: &Value, has: &Value) -> Vec<String> {
     let mut lines = Vec::new();
     walk("", wanted, has, &mut lines);
@@ -124,7 +124,7 @@ fn is_secret(path: &str) -> bool {
     SECRET_WORDS.iter().any(|word| path.contains(word))
 }
 
-/// The server's object with the file's fields merged into it.
+/// Returns the server's object with the file's fields merged into it.
 pub(super) fn merged(has: &Value, wanted: &Value) -> Value {
     let mut all: Map<String, Value> = has.as_object().cloned().unwrap_or_default();
     for (name, wanted) in wanted.as_object().into_iter().flatten() {

@@ -87,7 +87,8 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The desired version of the file's top-level flows and of the server's, which may contain a sub-flow of the file.
+/// Returns the desired version of the file's top-level flows and of the server's, which may contain a sub-flow of the
+/// file.
 async fn wanted(pass: &mut Pass<'_>, has: &[Flow]) -> anyhow::Result<Vec<Flow>> {
     let realm = pass.realm;
     let mentioned = realm.at("authenticationFlows").objects("alias");
@@ -160,7 +161,7 @@ fn inherit(flow: &mut Flow, current: Option<&Flow>, realm: Node<'_>, prunes: boo
     }
 }
 
-/// The IDs of the server's authenticators of all kinds.
+/// Returns the IDs of the server's authenticators of all kinds.
 async fn authenticators(pass: &mut Pass<'_>) -> anyhow::Result<HashSet<String>> {
     let mut ids = HashSet::new();
     for kind in ["authenticator", "client-authenticator", "form-action"] {

@@ -21,13 +21,13 @@ const SEPARATE: [&str; 8] =
 pub(super) struct Tree<'a> {
     /// The API path of its top-level groups, below which each group is found by ID.
     pub(super) base: &'a str,
-    /// The end of the titles of its groups.
+    /// The suffix of its groups' titles.
     pub(super) suffix: &'a str,
     /// The server's IDs by group path and by the file's IDs.
     pub(super) ids: HashMap<String, String>,
 }
 
-/// A group path with a leading slash, and without the escaping of slashes in names.
+/// Returns a group path with a leading slash, and without the escaping of slashes in names.
 pub(super) fn normalized(path: &str) -> String {
     format!("/{}", path.strip_prefix('/').unwrap_or(path).replace("~/", "/"))
 }
@@ -92,7 +92,7 @@ impl Tree<'_> {
     }
 }
 
-/// The ID of a realm group that the file refers to.
+/// Returns the ID of a realm group that the file refers to.
 pub(super) async fn resolve(pass: &mut Pass<'_>, title: &str, path: &str) -> anyhow::Result<Option<String>> {
     let key = normalized(path);
     if !pass.catalog.groups.contains_key(&key) {

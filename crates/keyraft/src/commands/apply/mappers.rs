@@ -12,7 +12,7 @@ use super::{
 const IGNORED: [&str; 3] = ["id", "consentRequired", "consentText"];
 const USERINFO: &str = "userinfo.token.claim";
 
-/// The mappers of a client or scope as a request takes them: without IDs, with a protocol, and one of each name.
+/// Returns the mappers of a client or scope in request form: without IDs, with a protocol, and one of each name.
 pub(super) fn of(owner: Node<'_>) -> Vec<Value> {
     let mut mappers: Vec<Value> = Vec::new();
     for mapper in list(&owner.full["protocolMappers"]) {

@@ -73,7 +73,7 @@ impl Plan {
         &self.warnings
     }
 
-    /// The last line of the output.
+    /// Returns the last line of the output.
     pub(super) fn summary(&self, is_dry: bool) -> String {
         let Self { created, changed, deleted, .. } = self;
         if self.is_empty() {

@@ -46,7 +46,7 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     settings::update(pass, &changes, &realm).await
 }
 
-/// The resulting list, and a line for each difference.
+/// Returns the resulting list, and a line for each difference.
 fn merge(wanted: &[Value], has: &[Value], prunes: bool) -> (Vec<Value>, Vec<String>) {
     let (mut all, mut lines) = (Vec::new(), Vec::new());
     for one in wanted {

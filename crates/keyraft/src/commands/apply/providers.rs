@@ -86,7 +86,7 @@ async fn check(pass: &mut Pass<'_>, title: &str, body: &Value, has: &Value) -> a
             pass.missing(title, &format!("the flow {alias}"))?;
         }
     }
-    // Keyraft's rules say nothing about a provider that only Keycloak has.
+    // Keyraft has no validation rules for a provider that only Keycloak has.
     let is_known = brokers::provider(text(body, "providerId")).is_some();
     let Some(body) = body.as_object().filter(|_| is_known && pass.validates()) else { return Ok(()) };
     pass.preview.check_identity_provider(body).context(title.to_owned())

@@ -17,10 +17,10 @@ use super::{
 pub(super) const DERIVED: [&str; 6] =
     ["id", "containerId", "composite", "composites", "clientRole", "scopeParamRequired"];
 
-/// The start of the name that a server gives to a realm's default role.
+/// The prefix of the name that a server gives to a realm's default role.
 const DEFAULT_ROLES: &str = "default-roles-";
 
-/// The roles that a user, group, scope or composite role is to have, by client, or by none for realm roles.
+/// The desired roles of a user, group, scope or composite role, keyed by client, or by `None` for realm roles.
 #[derive(Default)]
 pub(super) struct Grants<'a>(BTreeMap<Option<&'a str>, Granted<'a>>);
 
@@ -32,7 +32,7 @@ struct Granted<'a> {
 }
 
 impl<'a> Grants<'a> {
-    /// The `realmRoles` and `clientRoles` of a user or group.
+    /// Reads the `realmRoles` and `clientRoles` of a user or group.
     pub(super) fn of(holder: &'a Value) -> Self {
         let mut grants = Self::default();
         if holder["realmRoles"].is_array() {
@@ -58,7 +58,7 @@ impl<'a> Grants<'a> {
         }
     }
 
-    /// Each role as its client and name.
+    /// Returns each role as its client and name.
     pub(super) fn roles(&self) -> impl Iterator<Item = (Option<&'a str>, &'a str)> {
         self.0.iter().flat_map(|(client, granted)| granted.names.iter().map(|name| (*client, *name)))
     }
@@ -68,7 +68,7 @@ fn title(client: Option<&str>, name: &str) -> String {
     client.map_or_else(|| format!("role {name}"), |client| format!("role {name} of client {client}"))
 }
 
-/// The file's list of the roles of a client or of the realm.
+/// Returns the file's list of the roles of a client or of the realm.
 fn section<'a>(realm: Node<'a>, client: Option<&str>) -> Node<'a> {
     client.map_or(realm.at("roles").at("realm"), |client| realm.at("roles").at("client").at(client))
 }
@@ -78,7 +78,7 @@ fn containers(realm: Node<'_>) -> Vec<Option<&str>> {
     std::iter::once(None).chain(clients).collect()
 }
 
-/// The path of the roles of a client or of the realm; `None` if the client is skipped.
+/// Returns the path of the roles of a client or of the realm; `None` if the client is skipped.
 async fn container(pass: &mut Pass<'_>, client: Option<&str>) -> anyhow::Result<Option<String>> {
     let Some(client) = client else { return Ok(Some("roles".to_owned())) };
     let path = pass.client_path(client).await?;
@@ -89,13 +89,14 @@ async fn container(pass: &mut Pass<'_>, client: Option<&str>) -> anyhow::Result<
     } else if path.is_none() {
         pass.missing("roles", &format!("the client {client}"))?;
     }
-    // Planned clients share one ID, so their name tells their lists apart.
+    // Planned clients share one ID, so their names distinguish their lists.
     Ok(path.map(|path| {
         if path.contains(&segment(PLANNED)) { format!("{path}{client}/roles") } else { path + "/roles" }
     }))
 }
 
-/// The server's name of a role. A file of a renamed realm has another name for the default role, which cannot be replaced.
+/// Returns the server's name of a role. A file of a renamed realm has another name for the default role, which cannot
+/// be replaced.
 async fn server_name(pass: &mut Pass<'_>, client: Option<&str>, name: &str) -> anyhow::Result<String> {
     if client.is_none()
         && name.starts_with(DEFAULT_ROLES)
@@ -214,7 +215,7 @@ pub(super) async fn composites(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     own_default_role(pass).await
 }
 
-/// The composites that a file asks for. Built-in ones count only if it lists them.
+/// Returns the composites that a file specifies. Built-in ones count only if it lists them.
 fn wanted_composites<'a>(realm: Node<'a>, composites: Node<'a>) -> Grants<'a> {
     let mut grants = Grants::default();
     let of_clients = composites.at("client");

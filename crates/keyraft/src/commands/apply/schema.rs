@@ -1,4 +1,5 @@
-//! Shapes JSON as the admin API takes it. An import keeps unknown fields, but a request with one is refused.
+//! Converts JSON to the shape that the admin API accepts. An import keeps unknown fields, but a request with one is
+//! rejected.
 
 use std::sync::LazyLock;
 

@@ -58,7 +58,7 @@ impl Server {
     /// Creates a client for the server at `base`.
     ///
     /// # Errors
-    /// There is no HTTP client.
+    /// Fails if the HTTP client cannot be created.
     pub(super) fn new(base: &str, login: Login) -> anyhow::Result<Self> {
         #[expect(clippy::disallowed_methods, reason = "the URL comes from the operator's command line")]
         let http =
@@ -100,7 +100,7 @@ impl Server {
         };
         let url = format!("{}/realms/{}/protocol/openid-connect/token", self.base, segment(realm));
         let answer = self.http.post(&url).form(&form).send().await;
-        let answer = answer.with_context(|| format!("no answer from {}: is --server right?", self.base))?;
+        let answer = answer.with_context(|| format!("no response from {}; check --server", self.base))?;
         let status = answer.status();
         let said: Value = answer.json().await.unwrap_or_default();
         let Some(token) = said["access_token"].as_str() else {
@@ -128,13 +128,13 @@ impl Server {
         if let Some(body) = body {
             request = request.json(body);
         }
-        request.send().await.with_context(|| format!("no answer to {method} {at}"))
+        request.send().await.with_context(|| format!("no response to {method} {at}"))
     }
 
     /// Reads a resource; `None` for 404.
     ///
     /// # Errors
-    /// The server refuses, or does not answer.
+    /// Fails if the server rejects the request or does not respond.
     pub(super) async fn read(&mut self, path: &str) -> anyhow::Result<Option<Value>> {
         let answer = self.ask(Method::GET, path, None).await?;
         if answer.status() == StatusCode::NOT_FOUND {

@@ -137,14 +137,14 @@ pub(super) async fn update(pass: &mut Pass<'_>, changes: &Value, has: &Value) ->
     pass.put("", REALM, body).await
 }
 
-/// The value that a setting has after the pass.
+/// Returns the value that a setting has after the pass.
 pub(super) async fn effective(pass: &mut Pass<'_>, name: &str) -> anyhow::Result<Value> {
     let has = pass.read("").await?;
     let wanted = wanted(pass.realm, &has);
     Ok(wanted.get(name).unwrap_or(&has[name]).clone())
 }
 
-/// The file's settings, spelled as the server returns them.
+/// Returns the file's settings, spelled as the server returns them.
 fn wanted(realm: Node<'_>, has: &Value) -> Value {
     let mut wanted = realm.wanted(&NOT_SETTINGS);
     // An attribute can be another way to set a field.

@@ -32,7 +32,7 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         return Ok(());
     }
     if pass.mode == (Mode::Complete { has_all_users: true }) {
-        // Pruning must still spare the roles that only users refer to.
+        // Pruning must still keep the roles that only users refer to.
         for user in list(section.full) {
             let grants = Grants::of(user);
             let used = grants.roles().map(|(client, name)| (client.map(str::to_owned), name.to_owned()));
@@ -77,7 +77,7 @@ fn title(user: &Value) -> String {
     format!("user {}", text(user, "username"))
 }
 
-/// The user whose `username` or `email` has that value.
+/// Finds the user whose `username` or `email` has the given value.
 pub(super) async fn search(pass: &mut Pass<'_>, field: &str, value: &str) -> anyhow::Result<Option<Value>> {
     if value.is_empty() {
         return Ok(None);
@@ -151,7 +151,7 @@ async fn update(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::Resul
     identities(pass, user, &format!("{path}/federated-identity")).await
 }
 
-/// The file's fields that an administrator can change.
+/// Returns the file's fields that an administrator can change.
 async fn comparable(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::Result<Value> {
     let mut wanted = user.clone();
     // A user of a disabled federation provider or organization is shown as disabled.
@@ -238,7 +238,7 @@ async fn identities(pass: &mut Pass<'_>, user: &Value, path: &str) -> anyhow::Re
     Ok(())
 }
 
-/// Finds new users that the server would refuse. `kept` has the IDs of the users that the file describes.
+/// Finds new users that the server would reject. `kept` has the IDs of the users that the file describes.
 async fn check_new(pass: &mut Pass<'_>, new: &[&Value], kept: &HashSet<&str>) -> anyhow::Result<()> {
     let policy = settings::effective(pass, "passwordPolicy").await?;
     let needs_unique_email =

@@ -19,7 +19,7 @@ use crate::commands::offline;
 /// Builds the realm of a file in memory. `current` has the settings of the realm, if it exists.
 ///
 /// # Errors
-/// An import would refuse the file.
+/// Fails if an import would reject the file.
 pub(super) async fn preview(
     hasher: &Hasher,
     file: &Representation,
@@ -43,7 +43,7 @@ pub(super) async fn preview(
 #[derive(Default)]
 struct References<'a> {
     clients: BTreeSet<&'a str>,
-    /// By client, or none for the realm, and name.
+    /// Each role as its client (`None` for the realm) and name.
     roles: BTreeSet<(Option<&'a str>, &'a str)>,
     groups: BTreeSet<&'a str>,
     flows: BTreeSet<&'a str>,
@@ -130,7 +130,8 @@ fn has_group(groups: &Value, parent: &str, wanted: &str) -> bool {
     })
 }
 
-/// The value at a path, created as `null` if it is missing. `None` if the path leads through a scalar or a list.
+/// Returns the value at a path, created as `null` if it is missing. `None` if the path leads through a scalar or a
+/// list.
 fn at<'a>(file: &'a mut Value, path: &[&str]) -> Option<&'a mut Value> {
     path.iter().try_fold(file, |value, name| (value.is_object() || value.is_null()).then(|| &mut value[name]))
 }

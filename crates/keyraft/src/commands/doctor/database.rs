@@ -1,4 +1,4 @@
-//! The database: whether it answers, as what, how fast, and whether this node may do there what it must.
+//! Checks the database: reachability, product, latency, and this node's privileges.
 
 use std::time::{Duration, Instant};
 
@@ -11,14 +11,14 @@ use super::Finding;
 use crate::{assemble, config::Config};
 
 const ABOUT: &str = "database";
-/// How often it is asked for a sign of life.
+/// The number of latency samples.
 const TIMES: usize = 9;
-/// An administrator's change needs some ten ways there and back.
+/// The round-trip time above which to warn. An admin write takes about ten round trips.
 const FAR: Duration = Duration::from_millis(20);
 
 pub(super) async fn look(config: &Config) -> Vec<Finding> {
     let Ok(settings) = assemble::store_settings(config) else {
-        // The settings' own findings say why.
+        // The findings about the settings already report the reason.
         return Vec::new();
     };
     let mut findings: Vec<_> = encryption(&settings.url).into_iter().collect();
@@ -28,8 +28,7 @@ pub(super) async fn look(config: &Config) -> Vec<Finding> {
             db.close().await;
         }
         Err(error) => {
-            let remedy = "Look at the address, the user and the password; at the CA, if it speaks of a certificate; at firewalls \
-                          and network policies, if nobody answered.";
+            let remedy = "Check the URL, user and password. For a certificate error, check the CA; for a timeout, check firewalls and network policies.";
             findings.push(Finding::wrong(ABOUT, format!("{:#}", anyhow::Error::from(error)), remedy));
         }
     }
@@ -45,7 +44,7 @@ async fn examine(db: &Db, config: &Config) -> Vec<Finding> {
     let mut findings = vec![match distance(db).await {
         Ok(far) => judge_distance(kind, far),
         Err(error) => {
-            Finding::wrong(ABOUT, format!("{kind}: {error:#}"), "It answered, then no more: look at its log.")
+            Finding::wrong(ABOUT, format!("{kind}: {error:#}"), "It stopped responding; check its log.")
         }
     }];
     match migrate::plan(db).await {
@@ -54,7 +53,7 @@ async fn examine(db: &Db, config: &Config) -> Vec<Finding> {
             findings.extend(sealing(db, config).await);
         }
         Ok(steps) => {
-            let what = format!("{} steps of the schema are missing", steps.len());
+            let what = format!("{} migration steps are pending", steps.len());
             let remedy =
                 "`start` runs them, with a user that may create tables; so does `keyraft db migrate`.";
             findings.push(Finding::doubtful(ABOUT, what, remedy));
@@ -64,14 +63,14 @@ async fn examine(db: &Db, config: &Config) -> Vec<Finding> {
             findings.push(Finding::wrong(
                 ABOUT,
                 what,
-                "Grant this user the tables, or name the right schema in db.schema.",
+                "Grant this user access to the tables, or set the right schema in db.schema.",
             ));
         }
     }
     findings
 }
 
-/// The median of several ways there and back.
+/// Returns the median round-trip time.
 async fn distance(db: &Db) -> anyhow::Result<Duration> {
     let mut times = Vec::with_capacity(TIMES);
     for _ in 0..TIMES {
@@ -84,18 +83,18 @@ async fn distance(db: &Db) -> anyhow::Result<Duration> {
 }
 
 fn judge_distance(kind: &str, far: Duration) -> Finding {
-    let what = format!("{kind}, {:.1} ms away", far.as_secs_f64() * 1_000.0);
+    let what = format!("{kind}, {:.1} ms round trip", far.as_secs_f64() * 1_000.0);
     if far <= FAR {
         return Finding::well(ABOUT, what);
     }
     Finding::doubtful(
         ABOUT,
         what,
-        "Put it into the nodes' region: logins do without it, administrators wait for it.",
+        "Move it to the nodes' region: its latency slows admin requests, though not logins.",
     )
 }
 
-/// Takes a lease and gives it back: what every start does first.
+/// Checks write access by taking and releasing a lease, as every start does first.
 async fn writing(db: &Db) -> Finding {
     let holder = format!("doctor {}", std::process::id());
     let written = async {
@@ -111,29 +110,32 @@ async fn writing(db: &Db) -> Finding {
     }
 }
 
-/// Whether the master key opens what the database holds. Without a key the settings' findings say so.
+/// Checks that the master key unwraps the database's data keys. A missing key is reported with the settings instead.
 async fn sealing(db: &Db, config: &Config) -> Option<Finding> {
     let masters = MasterKeys::parse(config.general.master_key.iter().map(Secret::expose)).ok()?;
     let opened = async {
         for key in data_keys::list(db).await? {
             masters
                 .unwrap(&key.wrapped)
-                .context("master_key is not the one that its secrets are sealed with")?;
+                .context("master_key is not the key that its secrets are sealed with")?;
         }
         anyhow::Ok(())
     };
     let error = opened.await.err()?;
-    let remedy = "Give the key that was in use before, behind the new one if you are replacing it.";
+    let remedy = "Set the previous key; if you are rotating it, list it after the new one.";
     Some(Finding::wrong(ABOUT, format!("{error:#}"), remedy))
 }
 
-/// What others on the way could read or pretend. Verified connections, sockets and files are not worth a word.
+/// Warns if the connection allows eavesdropping or impersonation. Verified connections, Unix sockets and files yield no
+/// finding.
 fn encryption(url: &str) -> Option<Finding> {
     let query = url.starts_with("postgres").then(|| url.split_once('?'))??.1;
     let mode = query.split('&').find_map(|pair| pair.strip_prefix("sslmode="))?;
     let what = match mode {
-        "disable" | "allow" => "passwords and personal data cross the network in clear",
-        "require" if !query.contains("sslrootcert=") => "is encrypted, but whoever answers is trusted",
+        "disable" | "allow" => "passwords and personal data cross the network unencrypted",
+        "require" if !query.contains("sslrootcert=") => {
+            "is encrypted, but the server's certificate is not verified"
+        }
         _ => return None,
     };
     let remedy = "Set sslmode=verify-full, and sslrootcert to its CA.";

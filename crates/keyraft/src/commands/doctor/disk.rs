@@ -1,6 +1,6 @@
-//! How long the disk takes to keep its word: no login is answered before a majority's disks have it.
+//! Measures the disk's fsync latency. A login completes only after a majority of nodes has synced it to disk.
 
-#![expect(clippy::disallowed_methods, reason = "a command that serves nobody may wait for its disk")]
+#![expect(clippy::disallowed_methods, reason = "a command that serves no requests may block on its disk")]
 
 use std::{
     fs,
@@ -12,9 +12,9 @@ use std::{
 use super::Finding;
 use crate::dev;
 
-/// How often it is tried.
+/// The number of fsync samples.
 const TIMES: usize = 21;
-/// A sync that takes longer is felt at each login.
+/// The fsync time above which every login is noticeably slower.
 const SLOW: Duration = Duration::from_millis(20);
 
 pub(super) fn look(folder: &Path) -> Finding {
@@ -22,13 +22,13 @@ pub(super) fn look(folder: &Path) -> Finding {
     match measured {
         Ok((usual, longest)) => judge(folder, usual, longest),
         Err(error) => {
-            let remedy = "Set data_dir to a folder that this user may write to, on a disk with room.";
+            let remedy = "Set data_dir to a folder that this user can write to, on a disk with free space.";
             Finding::wrong("disk", format!("{}: {error:#}", folder.display()), remedy)
         }
     }
 }
 
-/// The median and the longest time that a write of 4 KiB takes until it is synced.
+/// Returns the median and the maximum time to write and sync 4 KiB.
 fn measure(folder: &Path) -> io::Result<(Duration, Duration)> {
     let path = folder.join(format!("doctor-{}", std::process::id()));
     let mut file = fs::File::create(&path)?;

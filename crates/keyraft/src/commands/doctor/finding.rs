@@ -1,43 +1,43 @@
-//! What the doctor says of one thing.
+//! The result of one check of `keyraft doctor`.
 
 use std::fmt;
 
-/// How a thing is.
+/// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum State {
-    /// As it should be.
+    /// No problem.
     Well,
-    /// It works, and something about it should change.
+    /// It works, but should be changed.
     Doubtful,
-    /// It does not work.
+    /// Creates an error.
     Wrong,
 }
 
-/// One thing that was looked at.
+/// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Finding {
-    /// Which part it belongs to.
+    /// The area that was checked.
     pub(super) about: &'static str,
-    /// How it is.
+    /// The severity.
     pub(super) state: State,
-    /// What was found.
+    /// The description of the result.
     pub(super) what: String,
-    /// What to do about it; empty where nothing is to be done.
+    /// The suggested fix; empty if none is needed.
     pub(super) remedy: String,
 }
 
 impl Finding {
-    /// All is well.
+    /// Creates a finding without a problem.
     pub(super) fn well(about: &'static str, what: impl Into<String>) -> Self {
         Self { about, state: State::Well, what: what.into(), remedy: String::new() }
     }
 
-    /// It works, but.
+    /// Creates a warning.
     pub(super) fn doubtful(about: &'static str, what: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self { about, state: State::Doubtful, what: what.into(), remedy: remedy.into() }
     }
 
-    /// It does not work.
+    /// Creates an error.
     pub(super) fn wrong(about: &'static str, what: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self { about, state: State::Wrong, what: what.into(), remedy: remedy.into() }
     }
@@ -50,7 +50,7 @@ impl fmt::Display for Finding {
             State::Doubtful => "look",
             State::Wrong => "WRONG",
         };
-        // Names and errors come from elsewhere: a control character must not reach the terminal.
+        // Prevents terminal escape injection: names and errors come from external sources.
         let plain = |text: &str| text.replace(|c: char| c.is_control(), " ");
         write!(f, "{mark:5}  {:8}  {}", self.about, plain(&self.what))?;
         if !self.remedy.is_empty() {

@@ -1,4 +1,5 @@
-//! The other nodes: whether their names lead anywhere, who answers there, and what keeps them apart.
+//! Checks the other nodes: whether their names resolve, which nodes respond, and what prevents them from forming a
+//! cluster.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -14,24 +15,23 @@ use crate::{
 };
 
 const ABOUT: &str = "nodes";
-/// How long a node may take to say who it is; far more than it takes.
+/// The time allowed for a node to identify itself, far above the usual time.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// Nodes give up leadership at two seconds.
+/// The clock offset at which nodes give up leadership.
 const CLOCK_WRONG_MS: i64 = 2_000;
 const CLOCK_DOUBTFUL_MS: i64 = 500;
-/// Who renews certificates has done so long before.
+/// The remaining certificate lifetime, in seconds, below which to warn. Automatic renewal happens much earlier.
 const LAST_DAY: i64 = 86_400;
 
 pub(super) async fn look(config: &Config) -> Vec<Finding> {
     if !config.cluster.is_on() {
-        return vec![Finding::well(ABOUT, "this node is alone by its settings")];
+        return vec![Finding::well(ABOUT, "this node is configured as a single node")];
     }
     let sights = match around(config).await {
         Ok(sights) => sights,
         Err(error) => {
-            let remedy = "Give the master key that all nodes share, or files that fit together in cluster.ca_file, \
-                          cluster.certificate_file and cluster.key_file.";
-            return vec![Finding::wrong(ABOUT, format!("no certificate to show them: {error:#}"), remedy)];
+            let remedy = "Set the master key that all nodes share, or matching files in cluster.ca_file, cluster.certificate_file and cluster.key_file.";
+            return vec![Finding::wrong(ABOUT, format!("no node certificate: {error:#}"), remedy)];
         }
     };
     let mut findings = judge(&sights, config, crate::commands::offline::now().0 / 1_000);
@@ -51,9 +51,8 @@ async fn around(config: &Config) -> anyhow::Result<Vec<Sight>> {
 fn judge(sights: &[Sight], config: &Config, now: i64) -> Vec<Finding> {
     let cluster = &config.cluster;
     if sights.is_empty() {
-        let what = format!("no address was found behind {}", cluster.dns_names.join(", "));
-        let remedy = "Look whether that name is the headless service's, whether it publishes pods that are not ready, and \
-                      whether DNS may be asked.";
+        let what = format!("no IP address was found for {}", cluster.dns_names.join(", "));
+        let remedy = "Check that the name is the headless service's, that the service publishes pods that are not ready, and that DNS queries are allowed.";
         return vec![Finding::wrong(ABOUT, what, remedy)];
     }
     let mut findings = Vec::new();
@@ -62,8 +61,7 @@ fn judge(sights: &[Sight], config: &Config, now: i64) -> Vec<Finding> {
         match node {
             Ok(node) => _ = met.insert(&node.name, node),
             Err(error) => {
-                let remedy = "Is a node running there, with the same master key and cluster.name? Does a firewall or network \
-                              policy let cluster.port through?";
+                let remedy = "Check that a node is running there with the same master key and cluster.name, and that firewalls and network policies allow cluster.port.";
                 findings.push(Finding::doubtful(ABOUT, format!("{address}: {error}"), remedy));
             }
         }
@@ -71,11 +69,11 @@ fn judge(sights: &[Sight], config: &Config, now: i64) -> Vec<Finding> {
     findings.extend(met.values().map(|node| judge_one(node, now)));
     let expect = usize::from(cluster.expect.unwrap_or(1));
     if met.len() < expect {
-        let what = format!("{} of {expect} nodes answer", met.len());
+        let what = format!("{} of {expect} nodes respond", met.len());
         findings.push(Finding::wrong(
             ABOUT,
             what,
-            "A cluster is formed only once all of them see each other.",
+            "A cluster forms only once all of them can reach each other.",
         ));
     }
     findings
@@ -84,22 +82,23 @@ fn judge(sights: &[Sight], config: &Config, now: i64) -> Vec<Finding> {
 fn judge_one(node: &Neighbour, now: i64) -> Finding {
     let Neighbour { name, version, clock_offset_ms: offset, .. } = node;
     if let Some(why) = &node.objection {
-        return Finding::wrong(ABOUT, format!("{name}: {why}"), "Nodes may be one release apart.");
+        return Finding::wrong(ABOUT, format!("{name}: {why}"), "Nodes may be at most one release apart.");
     }
-    let what = format!("{name} answers, version {version}, its clock {offset} ms off");
+    let what = format!("{name} responds, version {version}, clock offset {offset} ms");
     if offset.abs() >= CLOCK_DOUBTFUL_MS {
-        let remedy = "Have both machines follow the same time servers; beyond 2 s a node may not lead.";
+        let remedy =
+            "Synchronize both machines with the same time servers; beyond 2 s a node cannot be leader.";
         let finding = if offset.abs() >= CLOCK_WRONG_MS { Finding::wrong } else { Finding::doubtful };
         return finding(ABOUT, what, remedy);
     }
     if node.certificate_until.is_some_and(|until| until - now < LAST_DAY) {
-        let what = format!("{name}: its certificate ends within a day");
-        return Finding::doubtful(ABOUT, what, "Look at who renews it; the node reads it anew by itself.");
+        let what = format!("{name}: its certificate expires within a day");
+        return Finding::doubtful(ABOUT, what, "Check its renewal; the node reloads the file automatically.");
     }
     Finding::well(ABOUT, what)
 }
 
-/// What the running node says of the cluster; nothing where none runs.
+/// Returns the running node's view of the cluster; `None` if no node is running.
 async fn status(config: &Config) -> Option<Finding> {
     let answer = control::ask(&config.general.data_dir, &Question::Status).await.ok()?;
     let Answer::Status { status, unready } = answer else { return None };
@@ -107,10 +106,10 @@ async fn status(config: &Config) -> Option<Finding> {
     Some(match unready {
         Some(why) => {
             let what = format!("{summary} This node is not ready: {why}");
-            Finding::wrong(ABOUT, what, "It becomes ready by itself once the above is mended.")
+            Finding::wrong(ABOUT, what, "It becomes ready automatically once the problems above are fixed.")
         }
         None if status.can_lose == 0 && status.nodes.len() > 1 => {
-            Finding::doubtful(ABOUT, summary, "Bring the missing nodes back before you touch another.")
+            Finding::doubtful(ABOUT, summary, "Restore the missing nodes before you stop another.")
         }
         None => Finding::well(ABOUT, summary),
     })

@@ -45,12 +45,12 @@ impl Output {
         Ok(Self { file: BufWriter::with_capacity(64 << 10, file), staged, open: Vec::new() })
     }
 
-    /// Whether the bytes go to their destination at once, and so cannot be taken back.
+    /// Whether the bytes go directly to their destination, and so cannot be rolled back.
     pub(super) fn is_direct(&self) -> bool {
         self.staged.temporary.is_none()
     }
 
-    /// Opens an object or an array. `name` is its field, if it stands in an object.
+    /// Opens an object or an array. `name` is its field name inside an object.
     pub(super) fn begin(&mut self, name: Option<&str>, [open, close]: [char; 2]) -> anyhow::Result<()> {
         let text = format!("{}{open}", self.lead(name));
         self.open.push((close, false));
@@ -66,7 +66,7 @@ impl Output {
         }
     }
 
-    /// Writes a whole value. `name` is its field, if it stands in an object.
+    /// Writes a whole value. `name` is its field name inside an object.
     pub(super) fn value(&mut self, name: Option<&str>, value: &Value) -> anyhow::Result<()> {
         let (pretty, new_line) = (serde_json::to_string_pretty(value)?, self.new_line());
         let mut text = self.lead(name);
@@ -90,7 +90,7 @@ impl Output {
         Ok(self.staged)
     }
 
-    /// The comma, line break and field name before a value.
+    /// Returns the comma, line break and field name that precede a value.
     fn lead(&mut self, name: Option<&str>) -> String {
         let Some((_, has_content)) = self.open.last_mut() else { return String::new() };
         let comma = if std::mem::replace(has_content, true) { "," } else { "" };
@@ -108,7 +108,7 @@ impl Output {
 }
 
 impl Staged {
-    /// Gives the file its name, and returns that.
+    /// Moves the file to its final path, and returns that path.
     pub(super) fn publish(self) -> anyhow::Result<PathBuf> {
         if let Some(temporary) = &self.temporary
             // A link stays a link, and a file that is mounted into a container cannot be replaced.
@@ -146,10 +146,10 @@ fn sync(file: &File) -> io::Result<()> {
     if file.metadata()?.is_file() { file.sync_all() } else { Ok(()) }
 }
 
-/// An empty file that its owner alone can read.
+/// Creates an empty file that only its owner can read.
 fn create_private(path: &Path) -> io::Result<File> {
     let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
-    // A file that was there has kept its mode, by which others might read the keys.
+    // An existing file keeps its mode, which might let others read the keys.
     if file.metadata()?.is_file() {
         file.set_permissions(Permissions::from_mode(0o600))?;
         file.set_len(0)?;

@@ -31,7 +31,7 @@ pub(super) struct Writer<'a> {
 impl Writer<'_> {
     /// Writes realms into one file: one realm alone, or an array, as Keycloak does.
     ///
-    /// `is_spoiled` says that an earlier attempt has written to a destination such as a pipe.
+    /// `is_spoiled` is set if an earlier attempt has already written to a destination such as a pipe.
     pub(super) async fn in_one_file(
         &self,
         path: &Path,
@@ -63,7 +63,7 @@ impl Writer<'_> {
         name: &str,
         per_file: usize,
     ) -> anyhow::Result<Vec<Staged>> {
-        // A name is part of a file's name here: it must not lead elsewhere.
+        // Prevents path traversal: the realm name becomes part of a file name.
         ensure!(
             !name.contains(['/', '\\']),
             "the name of the realm {name:?} cannot be part of a file's name"

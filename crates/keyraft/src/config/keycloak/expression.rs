@@ -11,7 +11,7 @@ pub(super) enum Found<'a> {
     Option(&'a str),
 }
 
-/// The expanded text, or `None` if a name has neither a value nor a default.
+/// Returns the expanded text, or `None` if a name has neither a value nor a default.
 pub(super) fn expand<'a>(text: &str, find: &impl Fn(&str) -> Option<Found<'a>>) -> Option<String> {
     let mut budget = MAX_EXPRESSIONS;
     expand_within(text, find, &mut budget)

@@ -12,7 +12,7 @@ pub(super) const ADVICE: &str = "built-in features are on; only account, account
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
 
-/// The option that switches a feature on (`true`) or off, if there is one.
+/// Returns the option that switches a feature on (`true`) or off, if there is one.
 pub(super) fn switch<'a>(options: &'a [Ignored], feature: &str) -> Option<(&'a Ignored, bool)> {
     if let Some(single) = effective(options, &variable_of(&format!("feature-{feature}"))) {
         return Some((single, !single.text.trim().eq_ignore_ascii_case("disabled")));
@@ -22,7 +22,7 @@ pub(super) fn switch<'a>(options: &'a [Ignored], feature: &str) -> Option<(&'a I
     listing(DISABLED).map(|option| (option, false)).or_else(|| listing(ENABLED).map(|option| (option, true)))
 }
 
-/// The features whose endpoints must not be served.
+/// Returns the features whose endpoints must not be served.
 pub(crate) fn disabled(options: &[Ignored]) -> Vec<Feature> {
     let is_off = |feature: &Feature| matches!(switch(options, feature.name()), Some((_, false)));
     Feature::ALL.into_iter().filter(is_off).collect()
@@ -35,7 +35,7 @@ pub(super) fn is_applied(option: &Ignored) -> bool {
         || known.iter().any(|name| option.variable == variable_of(&format!("feature-{name}")))
 }
 
-/// The features in a list, without their versions.
+/// Returns the features in a list, without their versions.
 fn names(option: &Ignored) -> impl Iterator<Item = &str> {
     option
         .text

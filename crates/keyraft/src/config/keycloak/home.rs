@@ -1,4 +1,4 @@
-//! Finds what was put into Keycloak's installation folder and has no effect.
+//! Finds files in Keycloak's installation folder that have no effect.
 
 use std::{os::unix::fs::MetadataExt as _, path::Path};
 
@@ -13,7 +13,7 @@ const UNUSED: [(&str, &str); 5] = [
     ("data/h2", "move the realms with `kc.sh export` and `keyraft import`"),
 ];
 
-/// The files and folders in `home` that Keyraft does not read.
+/// Returns the files and folders in `home` that Keyraft does not read.
 pub(crate) fn ignored(home: &Path) -> Vec<Ignored> {
     let has_content = |path: &Path| match std::fs::read_dir(path) {
         Ok(entries) => entries.flatten().any(|entry| entry.file_name() != "README.md"),

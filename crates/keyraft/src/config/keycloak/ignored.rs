@@ -55,7 +55,7 @@ impl fmt::Debug for Ignored {
 }
 
 impl Ignored {
-    /// Something that is ignored for a reason of its own.
+    /// Creates an entry that is ignored for a specific reason.
     pub(crate) fn new(label: &str, reason: &str) -> Self {
         Self {
             label: label.to_owned(),
@@ -70,7 +70,7 @@ impl Ignored {
         Some((self.variable.strip_prefix(prefix)?.replace('_', "-"), &self.text))
     }
 
-    /// An option that no setting reads.
+    /// Creates an entry for an option that no setting reads.
     pub(super) fn option(label: &str, variable: &str, text: String) -> Self {
         Self {
             variable: variable.to_owned(),
@@ -93,12 +93,12 @@ fn advice(variable: &str) -> Option<String> {
     row.map(|(_, advice)| (*advice).to_owned())
 }
 
-/// The option's entry from the strongest layer.
+/// Returns the option's entry from the layer with the highest precedence.
 pub(super) fn effective<'a>(ignored: &'a [Ignored], variable: &str) -> Option<&'a Ignored> {
     ignored.iter().rfind(|option| option.variable == variable && !option.text.trim().is_empty())
 }
 
-/// The warning, with the options grouped by their advice. It contains no values.
+/// Returns the warning, with the options grouped by their advice. It contains no values.
 pub(crate) fn warning(ignored: &[Ignored]) -> Option<String> {
     let mut options: Vec<_> = ignored.iter().filter(|option| !features::is_applied(option)).collect();
     options.sort_by_key(|option| (&option.advice, &option.label));

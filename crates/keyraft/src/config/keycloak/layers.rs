@@ -53,7 +53,7 @@ struct Given {
     text: String,
     origin: Origin,
     layer: Layer,
-    /// Whether `${…}` in the text is no expression.
+    /// Whether `${…}` in the text is literal.
     is_raw: bool,
 }
 
@@ -156,12 +156,12 @@ impl<'a> Options<'a> {
         }
     }
 
-    /// Sets the settings that a layer has options for, and notes its other options as ignored.
+    /// Sets the settings that a layer has options for, and records its other options as ignored.
     pub(crate) fn apply(&self, layer: Layer, values: &mut Values, problems: &mut Vec<Problem>) {
         let layer: Vec<_> = self.given.iter().filter(|given| given.layer == layer).collect();
         let find = |variable: &str| layer.iter().rfind(|given| given.variable == variable).copied();
         for field in fields() {
-            // Weakest first.
+            // Lowest precedence first.
             for variable in field.keycloak.iter().rev() {
                 match (find(variable), field.keycloak_file(variable).and_then(|variable| find(&variable))) {
                     (Some(given), file) => {
@@ -210,7 +210,7 @@ impl<'a> Options<'a> {
             values.ambiguous.push(given.label.clone());
             given.text.clone()
         } else if RESTRICTIONS.contains(&field.key().as_str()) {
-            // The default would be wider, so the text is left to fail as the setting's value.
+            // The default would be less restrictive, so the unexpanded text is kept and fails validation.
             given.text.clone()
         } else {
             return values.ignored.push(Ignored::new(&given.label, "a ${…} in it has no value"));

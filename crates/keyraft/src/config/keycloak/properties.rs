@@ -9,7 +9,7 @@ pub(super) struct Property {
     pub(super) line: usize,
 }
 
-/// The properties in the order of the file. Every text is a valid properties file.
+/// Parses the properties in the order of the file. Every input is a valid properties file.
 pub(super) fn parse(text: &str) -> Vec<Property> {
     let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim_start).zip(1..);
     let mut properties = Vec::new();

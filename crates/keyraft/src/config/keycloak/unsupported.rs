@@ -11,7 +11,7 @@ const USE_PEM: &str = "Convert it with `openssl pkcs12 -in STORE -nokeys -out tl
 const NO_FIPS: &str = "Keyraft has no FIPS mode. Remove the option if you do not need one.";
 const USE_PROXY: &str = "Require client certificates at a proxy in front of Keyraft, and remove the option.";
 
-/// One problem for each such option that is in use.
+/// Returns one problem for each such option that is in use.
 pub(crate) fn problems(config: &Config, options: &[Ignored]) -> Vec<Problem> {
     let set = |variable| effective(options, variable);
     let is = |variable, wanted: &[&str]| {

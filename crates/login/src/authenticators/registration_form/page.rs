@@ -1,4 +1,4 @@
-//! The page of a new account.
+//! The registration page.
 
 use axum::response::{IntoResponse as _, Response};
 use keyraft_model::FlowId;
@@ -13,7 +13,7 @@ use crate::{
     view::{Notice as Said, client_name, frame, texts},
 };
 
-/// The form of a new account, empty or as it was typed.
+/// Renders the registration form, empty or with the submitted values.
 pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said) -> Response {
     let t = texts(journey);
     let client = client_name(&journey.browser, &t);
@@ -30,7 +30,7 @@ pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said)
         (field.required, field.read_only) = (true, false);
     }
     if let Some(invited) = invited {
-        // The invitation is that address's alone.
+        // The invitation is valid only for this email address.
         for field in fields.iter_mut().filter(|field| field.name == "email") {
             field.read_only = true;
             field.value.clone_from(&invited.invitation.email);
@@ -50,7 +50,7 @@ pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said)
         error: said("password"),
         confirm_error: said("password-confirm"),
     });
-    // The summary is the first thing that is wrong; each field says its own.
+    // The summary shows the first error; each field shows its own.
     let first = faults.first().and_then(|fault| {
         let of_field = fields.iter().find(|field| field.name == fault.field);
         of_field.and_then(|field| field.error.clone()).or_else(|| said(&fault.field))

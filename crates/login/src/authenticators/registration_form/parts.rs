@@ -10,7 +10,7 @@ use keyraft_model::FlowId;
 use super::recaptcha::Recaptcha;
 use crate::flow::Flows;
 
-/// When a new user chooses their password.
+/// The point at which a new user chooses their password.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Password {
     /// The form has no password action.

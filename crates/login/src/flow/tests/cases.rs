@@ -1,8 +1,8 @@
-//! Covers what the recording cannot: third-party providers, expired levels, broken flows and the stricter cases.
+//! Covers cases that the recording cannot: third-party providers, expired levels, broken flows and the stricter rules.
 
 use super::*;
 
-/// The executions that are asked of a user who always answers rightly, and the end.
+/// Returns the executions that prompt a user who always answers correctly, and the flow's result.
 fn walk(mut login: Login<'_>) -> (String, Result<Completion, Refusal>) {
     let mut asked = Vec::new();
     let end = loop {

@@ -20,7 +20,7 @@ const CHECKS: [&str; 7] = [
     "registration-page-form",
 ];
 
-/// Every way in which the login can succeed: the user answers rightly and tries every alternative.
+/// Returns every successful path: the user answers correctly and tries every alternative.
 fn successes<'a>(login: &Login<'a>) -> Vec<(Login<'a>, Completion)> {
     match login.step() {
         Ok(Step::Done(completion)) => vec![(login.clone(), completion)],

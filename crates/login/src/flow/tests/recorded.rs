@@ -40,7 +40,8 @@ pub(super) fn read(binding: &str) -> Vec<Recorded> {
     fs::read_to_string(path).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-/// How a replayed run compares with the recording. Every variant but the first is a case in which Keyraft is stricter.
+/// The result of comparing a replayed run with the recording. Every variant but the first is a case in which Keyraft is
+/// stricter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Verdict {
     /// The same steps in the same order, the same alternatives, the same end and the same `acr`.
@@ -66,7 +67,7 @@ const EXPECTED: [(Verdict, usize); 5] = [
     (Verdict::WaitsForLink, 61),
 ];
 
-/// Where a replay ended.
+/// The end state of a replay.
 enum End {
     /// The recorded steps are used up, and the flow asks this.
     Asks(Prompt),

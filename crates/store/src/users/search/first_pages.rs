@@ -1,7 +1,8 @@
-//! The first pages of a start, by reads that are all bounded.
+//! Finds the first pages of a prefix search with bounded reads only.
 //!
-//! Who has the start is found by his user name, or by another name: where few have such a one, in the indexes; where many
-//! have, on the start's shortlist or by a naming. Not all of those have it still, so each is looked at as he is now.
+//! A user matches by username or by another name. If few other names have the prefix, they are found in the indexes; if
+//! many do, in the prefix cache and its pending name changes. Some of those candidates may no longer match, so each is
+//! checked against its current row.
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
@@ -19,17 +20,17 @@ use crate::{
 };
 
 statements! {
-    // One statement: between two, a naming could go into the list and be seen in neither.
+    // One statement: between two, a name change could move into the cache and be seen by neither.
     FIND_LISTED = concat!("SELECT true, doc FROM usr_shortlist WHERE realm_id = $1 AND prefix = $2 UNION ALL \
                     SELECT false, username FROM (SELECT DISTINCT username FROM usr_naming WHERE realm_id = $1 \
-                    AND (username = '' OR ", starts!("email_key", "$2", "$3"), " OR ", starts!("first_key", "$2", "$3"),
-                   " OR ", starts!("last_key", "$2", "$3"), ") ORDER BY username LIMIT $4) AS named");
+                    AND (username = '' OR ", has_prefix!("email_key", "$2", "$3"), " OR ", has_prefix!("first_key", "$2", "$3"),
+                   " OR ", has_prefix!("last_key", "$2", "$3"), ") ORDER BY username LIMIT $4) AS named");
     FIND_FEW = concat!("SELECT username, CAST(sum(count(*)) OVER () AS BIGINT) FROM ", entries!(),
                        " GROUP BY username ORDER BY username LIMIT $5");
     FIND_TOLD = concat!(told!("$4", "$5"), " ORDER BY username LIMIT $4");
 }
 
-/// A page of those among [`LENGTH`] user names who match.
+/// Returns the statement for a page of the matching users among [`LENGTH`] usernames.
 pub(crate) fn among() -> Sql {
     static TEXT: LazyLock<String> = LazyLock::new(|| {
         let names: Vec<_> = (17..).take(LENGTH.into()).map(|number| format!("${number}")).collect();
@@ -41,17 +42,17 @@ pub(crate) fn among() -> Sql {
     Sql::new(concat!(module_path!(), "::AMONG"), &TEXT)
 }
 
-/// Who may have a start by a name that his user name does not tell.
+/// The users who may have the prefix in a name that their username does not imply.
 #[derive(Default)]
 struct Candidates {
     usernames: BTreeSet<String>,
-    /// So many of them may have lost it.
+    /// The number of candidates that may no longer have the prefix.
     doubtful: usize,
-    /// Who follows this user name is not known; none where these are all.
+    /// The username after which candidates are unknown; `None` if these are all.
     last: Option<String>,
 }
 
-/// A page of the users that match; none where it lies too far behind, or a shortlist is still to be made.
+/// Returns a page of the matching users; `None` if the page is too far back or the prefix cache has not been built yet.
 pub(super) async fn page(
     on: &impl Source,
     realm: &RealmId,
@@ -83,12 +84,12 @@ pub(super) async fn page(
     Ok((are_all || is_full(&page, max)).then_some(page))
 }
 
-/// Those of a start that has a shortlist.
+/// Returns the candidates of a prefix that has a cached list.
 async fn listed(on: &impl Source, range: &[Arg]) -> Result<Option<Candidates>, Error> {
     let mut found = Candidates::default();
     for row in on.rows(FIND_LISTED, [range, &[Arg::Int(LENGTH.into())]].concat()).await? {
         if row.bool(FIND_LISTED, 0)? {
-            // One that cannot be read is none.
+            // An unreadable list counts as missing.
             let list: Vec<String> = doc::read(FIND_LISTED, &row, 1).unwrap_or_default();
             found.last = list.last().cloned();
             found.usernames.extend(list);
@@ -100,7 +101,7 @@ async fn listed(on: &impl Source, range: &[Arg]) -> Result<Option<Candidates>, E
     Ok((found.last.is_some() && !found.usernames.contains(ANYBODY)).then_some(found))
 }
 
-/// The first of a start that is not common.
+/// Returns the first candidates of a prefix that is not common.
 async fn few(on: &impl Source, range: &[Arg], wanted: u16) -> Result<Option<Candidates>, Error> {
     let mut found = Candidates::default();
     for row in

@@ -1,5 +1,5 @@
-//! Searches that no one statement has room for: one finds candidates by part of what is asked for, and the rest of it
-//! is looked at here, by the same rules.
+//! Runs searches that exceed one statement. A statement finds candidates by some of the conditions, and the rest are
+//! checked here by the same rules.
 
 use keyraft_model::{RealmId, User, text, text::is_like};
 
@@ -12,10 +12,10 @@ statements! {
               ORDER BY username LIMIT $5";
 }
 
-/// Candidates that are read at once.
+/// The number of candidates that are read at once.
 const BATCH: i64 = 500;
 
-/// A page of the users that match, by user name.
+/// Returns a page of the matching users, ordered by username.
 pub(super) async fn search(
     on: &impl Source,
     realm: &RealmId,
@@ -34,7 +34,7 @@ pub(super) async fn search(
     Ok(found.into_iter().skip(first).collect())
 }
 
-/// How many users match.
+/// Returns the number of matching users.
 pub(super) async fn count(on: &impl Source, realm: &RealmId, query: &UserQuery) -> Result<i64, Error> {
     let mut count = 0;
     let mut candidates = Candidates { query, read: 0, last: String::new() };
@@ -44,7 +44,7 @@ pub(super) async fn count(on: &impl Source, realm: &RealmId, query: &UserQuery) 
     Ok(count)
 }
 
-/// Users whom a statement found, by user name.
+/// The users that a statement finds, ordered by username.
 struct Candidates<'a> {
     query: &'a UserQuery,
     read: i64,
@@ -52,7 +52,7 @@ struct Candidates<'a> {
 }
 
 impl Candidates<'_> {
-    /// The matches among the next ones; `None` at the end.
+    /// Returns the matches among the next candidates; `None` at the end.
     async fn next(
         &mut self,
         on: &impl Source,
@@ -74,7 +74,7 @@ impl Candidates<'_> {
     }
 }
 
-/// Whether a user is one that a query means, by the rules of the statements.
+/// Whether a user matches a query, by the same rules as the statements.
 pub fn matches(query: &UserQuery, user: &User) -> bool {
     let text = |text: &Option<String>| key(text.as_deref().unwrap_or_default());
     let held = [key(&user.username), text(&user.email), text(&user.first_name), text(&user.last_name)];

@@ -1,9 +1,10 @@
-//! Searches by how a name begins: user name, e-mail address, first or last name.
+//! Searches by a prefix of the username, email address, first name or last name.
 //!
-//! By user name people are found in the order of a page. Names that it does not tell have an index each, with the user
-//! name, by which a page is put in order; only who stands on it is read. The `first_pages` take the same time however many
-//! have such a name. Where those are very many, a later one is found sooner among the first users of the realm, if it stands
-//! there: a last index knows all four names of everybody, by user name.
+//! The username index returns users in page order. Each name that the username does not imply has its own index, which
+//! includes the username so that a page can be sorted; only the users on the page are read. The `first_pages` take the
+//! same time however many users have such a name. If very many do, a later page is found faster by scanning the realm's
+//! first users, provided that it lies among them: a final index covers all four names of every user, ordered by
+//! username.
 
 use keyraft_model::{RealmId, User};
 
@@ -15,7 +16,7 @@ use crate::{
     users::ranges::{after, mailbox},
 };
 
-// All who are found, as a set.
+// The set of all matching usernames.
 macro_rules! found {
     ($from:literal, $to:literal, $mailbox:literal) => {
         concat!(
@@ -34,16 +35,16 @@ macro_rules! found {
     };
 }
 
-// The first $6 of a range, which is all that a page needs of it. `coalesce` changes nothing, but SQLite would take an order by
-// the name itself for a reason to walk the realm by name.
+// The first $6 rows of a range, which is all that a page needs. `coalesce` changes no result, but keeps SQLite from
+// scanning the realm by username to satisfy the order.
 macro_rules! top {
     ($range:expr, $name:literal) => {
         concat!("SELECT username FROM (", $range, " ORDER BY coalesce(username, '') LIMIT $6) AS ", $name)
     };
 }
 
-// Who has the start among the first users of the realm; all of it is in one index, but for who is a service account. That
-// their clients' ids are greater than nothing is said for SQLite, which else reads all of the realm to see who is one.
+// The users with the prefix among the realm's first users. One index covers everything except whether a user is a
+// service account. The redundant `service_client_id > ''` keeps SQLite from scanning the realm to find those.
 macro_rules! firsts {
     ($from:literal, $to:literal, $count:literal) => {
         concat!(
@@ -51,13 +52,13 @@ macro_rules! firsts {
              ORDER BY username LIMIT ",
             $count,
             ") AS firsts WHERE (",
-            starts!("username_key", $from, $to),
+            has_prefix!("username_key", $from, $to),
             " OR ",
-            starts!("email_key", $from, $to),
+            has_prefix!("email_key", $from, $to),
             " OR ",
-            starts!("first_key", $from, $to),
+            has_prefix!("first_key", $from, $to),
             " OR ",
-            starts!("last_key", $from, $to),
+            has_prefix!("last_key", $from, $to),
             ") AND username NOT IN (SELECT username FROM usr WHERE realm_id = $1 AND service_client_id <> '' \
              AND service_client_id > '')"
         )
@@ -86,7 +87,7 @@ statements! {
                             " ORDER BY name LIMIT $18 OFFSET $19");
 }
 
-/// A page of the users that match, by user name.
+/// Returns a page of the matching users, ordered by username.
 pub(super) async fn page(
     on: &impl Source,
     realm: &RealmId,
@@ -125,12 +126,12 @@ pub(super) fn is_full(page: &[Versioned<User>], max: i64) -> bool {
     i64::try_from(page.len()) == Ok(max)
 }
 
-/// Among how many of the realm's first users a page that ends there is to be looked for, before all are read who have
-/// the start; none where that is cheaper.
+/// Returns how many of the realm's first users to scan for a page that ends at `end`; `None` if reading all users with
+/// the prefix is cheaper.
 ///
-/// Of `people`, `n` with the start cost `n` entries of the indexes, or `people / n · end` users until the page is full: as much
-/// where `n` is the square root of `people · end`. An entry costs a little more than a user, and who has the start does
-/// not stand evenly among the others.
+/// If `n` of `total` users have the prefix, the indexes cost `n` entries, and a scan costs `total / n · end` users.
+/// Both are equal when `n` is the square root of `total · end`. An index entry costs slightly more than a user, and
+/// matches are not evenly distributed.
 async fn near(on: &impl Source, realm: &RealmId, start: &str, end: i64) -> Result<Option<i64>, Error> {
     let people = super::people(on, realm).await?;
     let even = people.saturating_mul(end).isqrt();
@@ -141,7 +142,7 @@ async fn near(on: &impl Source, realm: &RealmId, start: &str, end: i64) -> Resul
     Ok(is_shared(on, realm, start, many).await?.then_some(even * 3))
 }
 
-/// Whether so many names that no user name tells have the start.
+/// Whether at least `many` names that no username implies have the prefix.
 pub(crate) async fn is_shared(
     on: &impl Source,
     realm: &RealmId,
@@ -151,7 +152,7 @@ pub(crate) async fn is_shared(
     Ok(number(on, ENTRIES, args![realm.as_str(), start, after(start), many]).await? == many)
 }
 
-/// How many users match.
+/// Returns the number of matching users.
 pub(super) async fn count(
     on: &impl Source,
     realm: &RealmId,
@@ -167,8 +168,8 @@ pub(super) async fn count(
     number(on, sql.planned_anew(), args).await
 }
 
-/// What else is asked for, and the range of the start. That is all of the search: said once more, it would mislead who
-/// plans the statement.
+/// Returns the arguments of the other conditions and the prefix range. The range expresses the whole `search`;
+/// repeating it as a pattern would mislead the planner.
 fn filters(realm: &RealmId, query: &UserQuery, start: &str) -> Vec<Arg> {
     let mut args = conditions(realm, &UserQuery { search: None, ..query.clone() });
     args.extend(args![start, after(start)]);

@@ -1,4 +1,4 @@
-//! Namings: names that somebody got or lost, noted in the same transaction and kept until the shortlists know of it.
+//! Records names that a user gained or lost, in the same transaction, until they are applied to the prefix cache.
 
 use keyraft_model::{RealmId, User};
 
@@ -24,21 +24,22 @@ statements! {
     DELETE = "DELETE FROM usr_naming WHERE realm_id = $1 AND username = $2 AND id = $3";
 }
 
-/// The user name of a naming that stands for so many people that all lists are made anew. None is believed until then.
+/// The username of a marker row that stands for so many changes that all lists must be rebuilt. No list is trusted
+/// until then.
 pub(crate) const ANYBODY: &str = "";
-/// Namings that are worked in together.
+/// The number of name changes that are applied together.
 pub(super) const BATCH: u16 = 1_000;
 
-/// What a person is found by.
+/// The searchable names of a user.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Names {
     pub(super) username: String,
-    /// Address, first and last name, as they are searched.
+    /// The search keys of the email address, first name and last name.
     pub(super) keys: [String; 3],
 }
 
 impl Names {
-    /// Those of a user as he is stored; a service account is found by none.
+    /// Returns the names of a stored user; `None` for a service account, which prefix searches never find.
     pub(crate) fn of(user: &User) -> Option<Self> {
         user.service_account_client.is_none().then(|| Self {
             username: user.username.clone(),
@@ -47,7 +48,7 @@ impl Names {
         })
     }
 
-    /// The same of a row: user name, the three keys, the client whose service account it is.
+    /// Reads the names from a row of the username, the three keys and the service account's client.
     pub(crate) fn of_row(sql: Sql, row: &Row) -> Result<Option<Self>, Error> {
         row.text(sql, 4)?.is_empty().then(|| Self::read(sql, row)).transpose()
     }
@@ -62,16 +63,16 @@ impl Names {
     }
 }
 
-/// One that waits.
+/// A pending name change.
 #[derive(Debug, Default)]
 pub(super) struct Naming {
     id: i64,
     pub(super) noted: Names,
-    /// The keys of who has that user name now; empty ones where nobody has.
+    /// The keys of the user who has that username now; empty if there is none.
     pub(super) now: [String; 3],
 }
 
-/// Notes that these names came or went.
+/// Records that these names were added or removed.
 pub(crate) async fn note(
     tx: &Tx,
     realm: &RealmId,
@@ -84,32 +85,32 @@ pub(crate) async fn note(
     bulk::insert(tx, INSERT, rows).await
 }
 
-/// Whether all lists had better be made anew than so many namings worked in: that is due anyway, or they are a hundredth
-/// of the realm.
+/// Whether rebuilding all lists is cheaper than applying this many changes: a rebuild is already due, or they exceed a
+/// hundredth of the realm.
 async fn is_survey_cheaper(tx: &Tx, realm: &RealmId, namings: usize) -> Result<bool, Error> {
     let is_due = tx.row(FIND_ANYBODY, args![realm.as_str()]).await?.is_some();
     Ok(is_due || usize::try_from(people(tx, realm).await? / 100).is_ok_and(|share| namings > share))
 }
 
-/// The realms where some wait.
+/// Returns the realms that have pending name changes.
 pub(super) async fn realms(db: &Db) -> Result<Vec<RealmId>, Error> {
     db.rows(REALMS, args![]).await?.iter().map(|row| row.id(REALMS, 0)).collect()
 }
 
-/// All that stand for [`ANYBODY`].
+/// Returns all [`ANYBODY`] rows.
 pub(super) async fn of_anybody(db: &Db, realm: &RealmId) -> Result<Vec<Naming>, Error> {
     let rows = db.rows(OF_ANYBODY, args![realm.as_str()]).await?;
     rows.iter().map(|row| Ok(Naming { id: row.int(OF_ANYBODY, 0)?, ..Naming::default() })).collect()
 }
 
-/// A batch of the others.
+/// Returns a batch of the other pending name changes.
 pub(super) async fn batch(db: &Db, realm: &RealmId) -> Result<Vec<Naming>, Error> {
     let read =
         |row| Ok(Naming { noted: Names::read(NEXT, row)?, id: row.int(NEXT, 4)?, now: keys(NEXT, row, 5)? });
     db.rows(NEXT.planned_anew(), args![realm.as_str(), i64::from(BATCH)]).await?.iter().map(read).collect()
 }
 
-/// Forgets these, and none that was noted since they were read.
+/// Deletes these name changes, but none that were recorded after they were read.
 pub(super) async fn forget(lists: &Lists<'_>, namings: &[Naming]) -> Result<(), Error> {
     let row = |naming: &Naming| args![lists.realm.as_str(), &naming.noted.username, naming.id];
     lists.write(DELETE, &namings.iter().map(row).collect::<Vec<_>>()).await.map(|_| ())

@@ -1,4 +1,4 @@
-//! Making lists: one walk over the names in their order, in which those that begin alike stand together.
+//! Builds prefix lists in one scan over the sorted names, in which names with a common prefix are adjacent.
 
 use super::{COMMON, LENGTH, LONGEST_START, Lists};
 use crate::{Error, Source as _, source::args, sql::statements, users::ranges::after};
@@ -27,10 +27,10 @@ statements! {
                    " UNION ALL ", next!("last_key", untold_name!("last_key")), " ORDER BY name, username LIMIT $5");
 }
 
-/// Names that are read at once.
+/// The number of names that are read at once.
 const STRIDE: u16 = 2_000;
 
-/// Writes the lists of a start and of all that go on from it, the longer ones first.
+/// Writes the lists of a prefix and of all its extensions, longer ones first.
 pub(super) async fn run(lists: &Lists<'_>, start: &str) -> Result<(), Error> {
     let mut survey = Survey::of(start);
     let mut from = args![start, ""];
@@ -46,21 +46,21 @@ pub(super) async fn run(lists: &Lists<'_>, start: &str) -> Result<(), Error> {
     }
 }
 
-/// Where the walk stands.
+/// The state of the scan.
 struct Survey {
-    /// The longest start that is open.
+    /// The longest open prefix.
     start: String,
-    /// It and each shorter one, the shortest first.
+    /// That prefix and each shorter one, shortest first.
     open: Vec<Open>,
-    /// Who may be among the first of an open start.
+    /// The usernames that may be among the first of an open prefix.
     usernames: Vec<String>,
-    /// How many names were seen.
+    /// The number of names seen.
     seen: usize,
-    /// Lists that are ready, each with its start.
+    /// The finished lists, each with its prefix.
     lists: Vec<(String, Vec<String>)>,
 }
 
-/// A start that the next name may have too: how many user names were kept and how many names seen before its first.
+/// A prefix that the next name may also have, with the counts of kept usernames and seen names before its first match.
 #[derive(Clone, Copy, Default)]
 struct Open {
     kept: usize,
@@ -97,18 +97,18 @@ impl Survey {
         self.seen += 1;
     }
 
-    /// No more names have the longest start.
+    /// Closes the longest prefix, which no further name has.
     fn close(&mut self) {
         if let Some(open) = self.open.pop().filter(|open| self.seen - open.seen >= COMMON.into()) {
             self.keep_first(open);
-            // Of the empty start it is only known that it is common.
+            // For the empty prefix, only the fact that it is common is stored.
             let first = if self.start.is_empty() { &[] } else { &self.usernames[open.kept..] };
             self.lists.push((self.start.clone(), first.to_vec()));
         }
         self.start.pop();
     }
 
-    /// Who is not among the first of a start is not among those of a shorter one either.
+    /// Keeps only a prefix's first usernames. The others cannot be among the first of a shorter prefix either.
     fn keep_first(&mut self, open: Open) {
         let mut first = self.usernames.split_off(open.kept);
         first.sort_unstable();

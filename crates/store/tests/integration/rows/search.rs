@@ -1,4 +1,4 @@
-//! Who is found by a search, and in which order.
+//! Tests which users a search finds, and in which order.
 
 use std::collections::BTreeSet;
 
@@ -69,7 +69,7 @@ async fn users_are_searched_as_keycloak_does() {
 
 #[tokio::test]
 async fn whoever_has_a_name_with_the_start_is_found_in_his_place() {
-    // What a user name tells of the other names, and what it does not: all of it, a part, less than it seems to.
+    // Usernames that imply all of the other names, some of them, or less than they seem to.
     let people = [
         ("an", "ann@example.com", "Ann", "An"),
         ("anna", "anna@example.com", "Anna", "Berg"),
@@ -105,7 +105,7 @@ async fn whoever_has_a_name_with_the_start_is_found_in_his_place() {
             assert_eq!(names(&fresh.db, &id, &query).await, expected, "{start}");
             assert_eq!(names(&fresh.db, &id, &filtered).await, expected, "{start}");
             for query in [query, filtered] {
-                // More than the first pages are found in another way.
+                // Pages beyond the first ones use another code path.
                 let all = users::search(&fresh.db, &id, &query, 0, 1_000).await.expect("reads");
                 assert_eq!(
                     all.iter().map(|user| &user.value.username).collect::<Vec<_>>(),
@@ -133,7 +133,7 @@ async fn pages_of_users_join_without_gap_or_double() {
         for number in 0..25 {
             add(&fresh.db, &id, &user(&format!("id{number}"), &format!("u{number:02}"))).await;
         }
-        // Found as "u05", and stands where he stands by what he is called.
+        // Matches as "u05", but sorts by the stored username.
         add(&fresh.db, &id, &user("wide", "\u{ff55}05")).await;
         let query = UserQuery { search: Some("u".into()), ..UserQuery::default() };
 

@@ -1,4 +1,4 @@
-//! Pages of common starts are those of a plain sort, whatever was written and whenever the shortlists heard of it.
+//! Checks that pages of common prefixes equal a plain sort, after any write and however far the prefix cache lags.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -14,14 +14,14 @@ use crate::support;
 const STARTS: [&str; 12] =
     ["m", "ma", "mar", "maria", "m\u{fc}", "m\u{fc}ller", "m\u{fc}ller1", "p", "p1", "z", "zed", "q"];
 
-/// A realm, and who is in it by user name.
+/// A realm and its users by username.
 struct Crowd<'a> {
     db: &'a Db,
     realm: RealmId,
     people: BTreeMap<String, User>,
 }
 
-/// User names stand in another order than numbers, and some tell the first name.
+/// Returns a user. Usernames sort differently from the numbers, and some imply the first name.
 fn person(number: usize) -> User {
     let username =
         format!("{}{}", if number.is_multiple_of(40) { "maria" } else { "p" }, number * 7_919 % 100_003);
@@ -61,7 +61,7 @@ impl<'a> Crowd<'a> {
         self.people.insert(user.username.clone(), user);
     }
 
-    /// Changes who stands at that place, or deletes him.
+    /// Changes or deletes the user at that position.
     async fn change(&mut self, place: usize, change: impl Fn(User) -> Option<User>) {
         let before = self.people.values().nth(place).expect("somebody").clone();
         let after = change(before.clone());
@@ -77,7 +77,7 @@ impl<'a> Crowd<'a> {
         self.people.extend(after.map(|user| (user.username.clone(), user)));
     }
 
-    /// Pages are right before and after it.
+    /// Refreshes the prefix cache, and checks the pages before and after.
     async fn tend(&self) {
         self.check().await;
         shortlists::tend(self.db).await.expect("tends");
@@ -119,14 +119,15 @@ impl<'a> Crowd<'a> {
         page.into_iter().map(|user| user.value.username).collect()
     }
 
-    /// Runs a statement behind the store's back, and says how many rows it brought.
+    /// Runs a raw statement that bypasses the store, and returns its number of rows.
     async fn count(&self, text: &'static str) -> usize {
         let mut sql = statements()[0];
         sql.text = text;
         self.db.write(async |tx| tx.rows(sql, Vec::new()).await).await.expect("runs").len()
     }
 
-    /// Whether the second page of a start comes from a list: then it does not know of a user who was written unnoted.
+    /// Whether the second page of a prefix comes from the cache. If so, it misses a user who was inserted without a
+    /// name change.
     async fn is_shortlisted(&self, start: &str) -> bool {
         let query = UserQuery { search: Some(start.into()), ..UserQuery::default() };
         let before = self.page(&query, 100, 101).await;
@@ -176,7 +177,7 @@ async fn lists_are_made_where_a_start_becomes_common_or_its_first_people_go() {
         crowd.tend().await;
         assert!(crowd.is_shortlisted("zed").await && crowd.is_shortlisted("m\u{fc}").await);
 
-        // As a survey leaves them that was ended half-way.
+        // The state after an interrupted rebuild.
         crowd.count("DELETE FROM usr_shortlist WHERE prefix IN ('', 'm')").await;
         crowd.add(User { username: "a".into(), ..person(2_700) }).await;
         crowd.tend().await;

@@ -1,4 +1,4 @@
-//! Rows of a lost log under a new epoch, and what is remembered of them.
+//! Loading the rows of a lost log in a new epoch.
 
 use super::*;
 
@@ -20,7 +20,7 @@ fn a_new_epoch_refuses_what_may_have_been_used_before() {
     };
     assert_eq!(play.at(2 * SECOND, login(NOON)), Outcome::LoginTaken);
     assert!(matches!(play.at(2 * SECOND, login(after(2 * SECOND))), Outcome::Started { .. }));
-    // What nobody here has seen may be a row.
+    // An unknown session may have a row.
     let other = crate::handle::new_sid(&lab(), &alice());
     assert_eq!(play.at(3 * SECOND, touch(&other)), Outcome::NotLoaded { key: key(&other) });
     play.at(3 * SECOND, Command::NewEpoch { epoch: 1, over_rows: false });
@@ -34,7 +34,7 @@ fn a_refresh_token_later_than_its_row_moves_it_forward() {
     old.rotate(SECOND, rotate(&sid, "a", "b"));
     let row = row_of(&flush(&mut old, SECOND), &sid);
 
-    // All disks are lost; the token of a use at 50 minutes comes at 80, when its row has been over for 20.
+    // All disks are lost. A token issued at minute 50 arrives at minute 80, 20 minutes after its row expired.
     let mut play = durable();
     play.at(70 * MINUTE, Command::NewEpoch { epoch: 2, over_rows: true });
     assert_eq!(load(&mut play, 80 * MINUTE, &row), Loading::Over);

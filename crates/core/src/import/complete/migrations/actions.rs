@@ -3,7 +3,7 @@
 use keyraft_model::action_id;
 use serde_json::Value;
 
-use crate::{contents::edit, image::Representation};
+use crate::{contents::edit, realm_data::Representation};
 
 const ACTIONS: &str = "requiredActions";
 

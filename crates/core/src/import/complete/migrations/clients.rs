@@ -9,7 +9,7 @@ use crate::{
         edit::{self, object},
         roles,
     },
-    image::Representation,
+    realm_data::Representation,
 };
 
 const LIGHTWEIGHT_TOKENS: &str = client_attribute::LIGHTWEIGHT_ACCESS_TOKEN_ENABLED;

@@ -9,7 +9,7 @@ use crate::{
         edit::{self, list, object},
     },
     federation::USER_STORAGE,
-    image::Representation,
+    realm_data::Representation,
     import::complete::components::{LDAP_MAPPER, aes_provider, config, hmac_provider, of_type},
     user_profile::UserProfile,
 };

@@ -8,7 +8,7 @@ use crate::{
         edit::{self, each, list},
         flows::{self, ALL, EXECUTIONS},
     },
-    image::Representation,
+    realm_data::Representation,
 };
 
 const HTTP_CHALLENGE: &str = "http challenge";

@@ -7,7 +7,7 @@ use crate::{
         self,
         edit::{self, each, object},
     },
-    image::Representation,
+    realm_data::Representation,
 };
 
 const HEADERS: &str = "browserSecurityHeaders";

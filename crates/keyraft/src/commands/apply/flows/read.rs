@@ -12,7 +12,7 @@ use super::{
     tree::{Flow, Step},
 };
 
-/// The path of the flat list of all steps in and below a flow.
+/// Returns the path of the flat list of all steps in and below a flow.
 pub(super) fn steps_path(alias: &str) -> String {
     format!("{FLOWS}/{}/executions", segment(alias))
 }

@@ -79,7 +79,7 @@ pub(super) async fn stage(
     pass.write(Method::PUT, &flow_path(&flow), &flow.body(true)).await.map(drop)
 }
 
-/// Adds the steps of an empty flow, and notes the IDs and aliases that they get.
+/// Adds the steps of an empty flow, and records the IDs and aliases that they get.
 async fn add_steps(pass: &mut Pass<'_>, flow: &mut Flow) -> anyhow::Result<()> {
     let path = read::steps_path(&flow.alias);
     for step in &mut flow.steps {
@@ -135,7 +135,7 @@ pub(super) async fn delete(pass: &mut Pass<'_>, flow: &Flow) -> anyhow::Result<(
     pass.write(Method::DELETE, &flow_path(flow), &Value::Null).await.map(drop)
 }
 
-/// Deletes all drafts, and puts every complete flow in the place of its old version.
+/// Deletes all drafts, and replaces each old version with its complete new flow.
 pub(super) async fn activate(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let flows = read::all(pass).await?;
     let mut replaced = Vec::new();
@@ -177,7 +177,7 @@ pub(super) async fn activate(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Binds all users of one flow to another.
+/// Rebinds everything that uses one flow to another.
 pub(super) async fn rebind(pass: &mut Pass<'_>, old: &Flow, new: &Flow) -> anyhow::Result<()> {
     let moved = |object: &Value, names: &[&str], (old, new): (&str, &str)| -> Option<Value> {
         let bound = fields(object)

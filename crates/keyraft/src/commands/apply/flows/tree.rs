@@ -93,13 +93,13 @@ impl Flow {
         Ok(flow)
     }
 
-    /// This flow and all flows below it, parents first.
+    /// Returns this flow and all flows below it, parents first.
     pub(super) fn flows(&self) -> Vec<&Self> {
         let below = self.steps.iter().filter_map(|step| step.flow.as_ref()).flat_map(Self::flows);
         std::iter::once(self).chain(below).collect()
     }
 
-    /// All steps in the order of the admin API: each is followed by the steps below it.
+    /// Returns all steps in the order of the admin API: each is followed by the steps below it.
     pub(super) fn all_steps(&self) -> Vec<&Step> {
         let with_children = self.steps.iter().map(|step| (step, step.flow.iter().flat_map(Self::all_steps)));
         with_children.flat_map(|(step, below)| std::iter::once(step).chain(below)).collect()
@@ -111,7 +111,7 @@ impl Flow {
         self.steps.iter_mut().filter_map(|step| step.flow.as_mut()).for_each(|flow| flow.edit(change));
     }
 
-    /// The body of a request that creates or updates the flow itself.
+    /// Returns the body of a request that creates or updates the flow itself.
     pub(super) fn body(&self, is_top_level: bool) -> Value {
         json!({
             "alias": self.alias, "description": self.description.as_deref().unwrap_or_default(),
